@@ -129,6 +129,7 @@ pub trait Profiles: Sql {
         // A trigger clears the key of a changed name, so the key is written afterwards.
         let sql = "UPDATE profile SET name_key = $2 WHERE account = $1";
         let put_key = statement!(sql, account, name_key);
+        // `MARK_ACCOUNT` makes the account due.
         let transaction = Transaction::of([put, put_key, statement!(MARK_ACCOUNT, account)]);
         self.transact(transaction).await.map(drop)
     }
@@ -156,6 +157,7 @@ pub trait Profiles: Sql {
 
     /// Some of the profiles that have no name key yet.
     async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error> {
+        // An account counts as self-registered if its password is Eider's own (source 0) and spam limits apply (`new_since`).
         let sql = "SELECT p.account, p.name, a.source = 0 AND a.new_since IS NOT NULL
                    FROM profile p JOIN account a ON a.id = p.account WHERE p.name_key IS NULL LIMIT $1";
         self.select(statement!(sql, limit)).await?.all(|row| {
@@ -175,7 +177,8 @@ pub trait Profiles: Sql {
         self.execute(update).await.map(drop)
     }
 
-    /// Records which name and photo have been published.
+    /// Records which name and photo the account's contacts were last sent through PEP. `published` has the form
+    /// `PHOTO_HASH/NAME`.
     async fn profile_published(&self, account: AccountId, published: &str) -> Result<(), Error> {
         let sql = "UPDATE profile SET published = $2 WHERE account = $1";
         let update = statement!(sql, account, published);
@@ -247,12 +250,14 @@ pub trait Profiles: Sql {
         let (infixes, prefixes): (Vec<String>, Vec<String>) = words(text)
             .into_iter()
             .partition(|word| word.contains(is_unspaced));
+        // The longest prefix is the most selective, so it gives the range of index entries to read.
         let longest = prefixes.iter().max_by_key(|word| word.len());
         let range_start = longest.map_or("", String::as_str);
         let range_end = format!("{range_start}{}", char::MAX);
         let all_prefixes = encode_strings(&prefixes);
         let localpart_filter = filter.search.as_deref().unwrap_or_default();
         let sql = search_query(self.dialect(), filter);
+        // Without a prefix, that range is the whole host, and the first infix selects the candidates.
         let scanned = infixes.first().filter(|_| prefixes.is_empty());
         let infix = scanned.map_or("", String::as_str);
         let all_infixes = encode_strings(&infixes);
@@ -311,8 +316,9 @@ fn words_of(profile: &Profile) -> String {
     encode_strings(&all)
 }
 
-/// The query of [`Profiles::profile_search`]. Its indexes are searched from `$3` to `$4`, for entries that contain `$8`. The JSON
-/// arrays `$5` and `$9` have all prefixes and all infixes.
+/// The query of [`Profiles::profile_search`]. It takes candidates from two indexes: the localparts, and `account_word`, which
+/// triggers fill with the words of localparts and display names. Both are searched from `$3` to `$4`, for entries that contain
+/// `$8`. A candidate must then match all prefixes and all infixes, which are in the JSON arrays `$5` and `$9`.
 fn search_query(dialect: Dialect, filter: &AccountFilter) -> String {
     let each = dialect.json_items("$5");
     let each_infix = dialect.json_items("$9");

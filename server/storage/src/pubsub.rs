@@ -49,7 +49,7 @@ pub struct PubsubItemHead {
 pub struct PubsubRelation {
     pub node: String,
     pub jid: String,
-    /// The subscription id. It is empty for an affiliation, and if there is only one subscription.
+    /// The subscription id. It is empty for an affiliation, and in PEP, where a JID has only one subscription to a node.
     pub subid: String,
     /// State or affiliation as XEP-0060 spells it (`subscribed`, `pending`, `owner`, `publisher` …).
     pub state: String,
@@ -80,7 +80,8 @@ pub struct PubsubRetention {
 /// The conditions for publishing an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PublishConditions {
-    /// The retention limits, which apply only if the node's configuration still has the version `version`.
+    /// The retention limits, which apply only if the node's configuration still has the version `version`. Otherwise the item is
+    /// stored without evicting any, because outdated limits could delete too much.
     pub retention: PubsubRetention,
     pub version: i64,
     /// The limit on the total size of the service's items. `u64::MAX` skips the check.
@@ -234,7 +235,7 @@ pub trait Pubsub {
         ids: &[String],
     ) -> Result<Vec<PubsubItem>, Error>;
 
-    /// The newest item of each of these nodes (for `+notify` on presence), in one statement: (node, item).
+    /// The newest item of each of these nodes, with the name of its node, for a client that announces `+notify` in its presence.
     async fn pubsub_last_items(
         &self,
         service: &str,

@@ -41,7 +41,8 @@ pub struct RoomAffiliation {
     pub reason: Option<String>,
     /// XEP-0317: the user's hats in the room's encoding, or empty. A row with hats is kept even with the affiliation `none`.
     pub hats: String,
-    /// The last position of the room's archive at the time when the JID became a member or a subscriber.
+    /// The last position of the room's archive at the time when the JID became a member of the room or a subscriber. A room that
+    /// hides its earlier history lets the JID read only what follows.
     pub since: Position,
     pub subscription: Option<RoomSubscription>,
 }
@@ -80,7 +81,7 @@ impl RoomAffiliation {
 /// MUC/Sub: an account's subscription to a room, under its reserved nickname.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RoomSubscription {
-    /// A bit for each subscribed node. The lowest stands for messages.
+    /// A bit for each subscribed MUC/Sub node, which is a kind of event in the room. The lowest bit stands for messages.
     pub nodes: i64,
     /// The last position of the room's archive at the time when the account subscribed to messages.
     pub after: Position,
@@ -298,7 +299,8 @@ pub trait Rooms: Sql {
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error>;
 
-    /// The rows of these rooms' owners, and their rows for a domain. With an account's own row, they decide whether it may read.
+    /// The affiliation rows of these rooms' owners, whose contact policies apply, and any row for `domain` as a whole. Together
+    /// with an account's own row, they decide whether that account may read the room's archive.
     async fn room_owners_and_domain(
         &self,
         rooms: &[AccountId],

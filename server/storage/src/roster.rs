@@ -18,7 +18,7 @@ pub enum Subscription {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RosterItem {
-    /// Bare or, rarely, full JID, prepared.
+    /// A bare or, rarely, a full JID, in its normalised form.
     pub jid: String,
     pub name: Option<String>,
     pub groups: Vec<String>,
@@ -180,7 +180,8 @@ pub(crate) fn check_expectation(expect: Expect, current: Option<&RosterItem>) ->
     }
 }
 
-/// The changes after `since` in version order, given the changes from `since` on and the roster's oldest and newest version.
+/// The changes after `since` in version order. `set` and `removed` (JID and version) are the changes from `since` on, including
+/// the one that made that version. `bounds` are the oldest version whose later changes are all known, and the newest version.
 ///
 /// Returns `None` unless `since` is a recorded version. A client's version may come from changes that a restore has undone, or from
 /// an earlier account of the same name. Versions are times, so such a version never matches a recorded one.

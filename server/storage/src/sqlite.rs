@@ -54,6 +54,8 @@ pub(crate) struct Sqlite {
     login: Readers,
     /// Pages of the archive, which may be slow.
     archive: Readers,
+    /// The outcomes of archive commits whose callers have timed out, by *ticket*: the number that each commit gets. It is
+    /// unrelated to the ledger of delivery debts.
     ledger: Arc<Mutex<CommitLedger>>,
     next_ticket: AtomicU64,
 }
@@ -149,6 +151,7 @@ pub(crate) fn connect(
         Synchronous::Off => "OFF",
     };
     // fullfsync: F_FULLFSYNC where the system's fsync leaves data in the disk's cache (macOS).
+    // wal_autocheckpoint counts pages, journal_size_limit is 64 MiB, and a negative cache_size is in KiB.
     // secure_delete: deleted messages and accounts must not stay readable in free pages.
     connection
         .execute_batch(&format!(

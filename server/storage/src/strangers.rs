@@ -1,13 +1,16 @@
 //! Spam limits: counts the *strangers* (recipients who are not contacts) that accounts without full trust write to. The counts
 //! are in the database, so that they apply to a whole cluster, survive restarts, and show an administrator whom a spammer has
 //! reached.
+//!
+//! An account is *new* for a configured period, and *ordinary* afterwards. In the SQL, `state = 2` is `REACHED_AS_NEW`, and a
+//! roster `subscription` other than 0 means that the stranger has become a contact.
 
 use async_trait::async_trait;
 
 use crate::sql::{Sql, statement};
 use crate::{AccountId, Error, Timestamp};
 
-/// How long a stranger counts towards the limits.
+/// How long a stranger counts towards the limits. The row is kept for a week, for administrators.
 const WINDOW_SECONDS: u64 = 86_400;
 /// The precision of an account's `limited_at`: the time at which it last wrote to too many strangers.
 const LIMITED_AT_SECONDS: u64 = 60;
@@ -153,8 +156,10 @@ pub(crate) struct Counts {
     /// The `state` and `messages` of this stranger's row, if it is from the last day.
     pub state: Option<i64>,
     pub messages: Option<i64>,
+    /// The strangers that count towards `strangers_max` and towards `shared_max`. Each is 0 if the decision does not need it.
     pub of_account: i64,
     pub of_host: i64,
+    /// The stranger's unanswered subscription requests to this account. One who has asked for contact may be written to freely.
     pub pending_requests: i64,
     pub limited_at: Option<i64>,
 }
@@ -187,6 +192,7 @@ impl StrangerAttempt {
 
     /// Applies the limits. Engines call this first without a lock, and again under a lock if something must be written.
     pub(crate) fn decide(&self, counts: Option<Counts>) -> (StrangerVerdict, Write) {
+        // Without counts, the account no longer exists.
         let Some(counts) = counts else {
             return (StrangerVerdict::TooManyStrangers, Write::Nothing);
         };
@@ -194,6 +200,7 @@ impl StrangerAttempt {
         if counts.pending_requests > 0 {
             return (StrangerVerdict::Again, Write::Nothing);
         }
+        // The account has already reached this stranger within the last day, so only the limit on messages applies.
         if counts.state > Some(REFUSED) {
             return if !self.counts_message() {
                 (StrangerVerdict::Again, Write::Nothing)
@@ -218,6 +225,7 @@ impl StrangerAttempt {
         };
         match self.shared_max {
             Some(max) if is_full(counts.of_host, max) => {
+                // The first refusal is recorded, so that it counts towards the account's own limit.
                 let write = counts.state.map_or(put(REFUSED, false), |_| Write::Nothing);
                 (StrangerVerdict::SharedLimit, write)
             }

@@ -31,13 +31,15 @@ fn upload(row: &PgRow) -> Result<Upload, Error> {
     })
 }
 
-/// Locks the account, so that each upload counts the previous ones. Returns false if the account does not exist.
+/// Locks the account, so that each upload counts the previous ones. Returns false if the account does not exist. A `Lease` is a
+/// connection borrowed from the pool, here with an open transaction.
 async fn lock(lease: &mut Lease, account: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
     let found = lease.optional(sqlx::query(sql).bind(account)).await?;
     Ok(found.is_some())
 }
 
+/// The query for the size of a host's unexpired files, including recent upload slots whose files may still arrive.
 fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
     let sql = "SELECT coalesce(sum(size), 0)::bigint FROM upload
                WHERE host = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
@@ -45,7 +47,7 @@ fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
     sqlx::query(sql).bind(host).bind(now.0).bind(cutoff.0)
 }
 
-/// Checks the host's quota under a lock, so that concurrent uploads cannot exceed it.
+/// Checks the host's quota. Its row in `host_size` only serves as a lock, so that concurrent uploads cannot exceed the quota.
 async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Result<(), Error> {
     let sql = "SELECT 1 FROM host_size WHERE host = $1 FOR UPDATE";
     lease.optional(sqlx::query(sql).bind(&upload.host)).await?;
@@ -70,6 +72,7 @@ async fn reserve(
     if !lock(lease, account).await? {
         return Err(Error::Conflict("the account no longer exists"));
     }
+    // The daily limit is reached if the last 24 hours have `per_day` uploads. The oldest of those decides when to retry.
     let first_of_day = "SELECT made_at FROM upload WHERE account = $1 AND made_at > $2
                         ORDER BY made_at DESC LIMIT 1 OFFSET $3";
     let statement = sqlx::query(first_of_day)
@@ -79,6 +82,7 @@ async fn reserve(
     if let Some(first) = scalar::<i64>(lease.optional(statement).await?)? {
         return Ok(Reserved::NotBefore(Timestamp(first + DAY)));
     }
+    // The bytes that cannot be evicted now (slots awaiting their file, profile and permanent files), and those that never can.
     let used = "SELECT coalesce(sum(size) FILTER (WHERE stored_at IS NULL OR purpose IN (1, 3)), 0)::bigint,
                 coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0)::bigint FROM upload
                 WHERE account = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
@@ -142,6 +146,7 @@ async fn store(
     Ok(true)
 }
 
+/// Records that these files were deleted. The rows of a removed account are deleted too, because it has no daily limit any more.
 async fn mark_removed(lease: &mut Lease, ids: &[String]) -> Result<(), Error> {
     for sql in [
         "UPDATE upload SET stored_at = NULL, expires_at = 0 WHERE id = ANY($1)",
@@ -268,6 +273,7 @@ impl Uploads for Postgres {
     }
 
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error> {
+        // `~` is the last printable ASCII character, so the range has the ids with this prefix.
         let sql = "SELECT id, stored_at FROM upload WHERE id >= $1 AND id < $2";
         let statement = sqlx::query(sql)
             .bind(beginning)

@@ -121,6 +121,7 @@ impl Indexer {
         tombstones: Vec<(AccountId, Position)>,
     ) {
         for (owner, pos) in owners.iter().zip(positions) {
+            // Position 0 means that the row was not stored, because its owner no longer exists.
             if pos.0 > 0 && pos.0 % BLOCK_ROWS == 0 {
                 let _ = self.0.try_send(Job::Extend(*owner, *pos));
             }
@@ -167,9 +168,11 @@ async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(
     }
 }
 
-/// Recomputes the blocks that contain these tombstones. Their commit cleared the hashes, unless a block was being written then.
+/// Recomputes the blocks that contain these tombstones, without the retracted words. The commit of a tombstone clears the hashes
+/// of its block, but misses a block that is being written at that moment.
 async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Result<(), Error> {
     rows.sort_unstable_by_key(|(owner, pos)| (owner.0, pos.0));
+    // The owner and the last position of the block just rebuilt, so that several tombstones in one block cause one rewrite.
     let mut rebuilt = (0, 0);
     for (owner, pos) in rows {
         if (owner.0, pos.0) <= rebuilt {
@@ -201,6 +204,7 @@ async fn read(
     last_pos: i64,
     needs_words: bool,
 ) -> Result<Vec<(i64, Option<String>)>, Error> {
+    // An empty array of `terms` matches every row that has words. The row that crosses the byte limit `$6` is still included.
     let sql = "SELECT pos, words FROM (SELECT pos, words, size, sum(size) OVER (ORDER BY pos ROWS UNBOUNDED PRECEDING) AS total
                FROM (SELECT pos, words, coalesce(octet_length(words), 0) AS size FROM archive_scan($1, $2, $3 + 1, false, $5,
                terms => CASE WHEN $4 THEN '{}'::text[] END, patterns => '{}') ORDER BY pos LIMIT $5) r) s
@@ -219,6 +223,7 @@ async fn read(
 
 /// Removes the hashes of rows that retention has deleted, up to this position, because they reveal words.
 pub(super) async fn forget(lease: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
+    // Delete the blocks that have no rows left, except the last one. A partly deleted block only loses its hashes.
     for sql in [
         "DELETE FROM archive_words w WHERE owner = $1 AND after_pos < $2
          AND after_pos < (SELECT max(after_pos) FROM archive_words WHERE owner = $1)

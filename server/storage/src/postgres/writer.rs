@@ -7,7 +7,8 @@
 //!
 //! An archive's *owner* is an account or a room. Its *head* is the position (row number) and time of its newest row, which the
 //! writer caches to number new rows. Each commit has a *ticket*, with which a caller that got `Unknown` looks up the outcome
-//! later in the `CommitLedger`. That is unrelated to the ledger of delivery debts.
+//! later in the `CommitLedger`. That is unrelated to the ledger of delivery debts. A server *claims* the database when it starts
+//! to serve: its writer then keeps the lock even while idle, until it is released.
 
 mod handle;
 
@@ -61,6 +62,7 @@ enum Request {
         deadline: Instant,
         answer: Answer,
     },
+    /// Drops the cached head of an owner, so that the next commit reads it again.
     Forget {
         owner: AccountId,
         done: oneshot::Sender<()>,
@@ -93,6 +95,7 @@ enum Attempt {
 struct Task {
     setup: Setup,
     ledger: Arc<Mutex<CommitLedger>>,
+    /// The number of open connections (0 or 1), which the handle reports in `PoolState`.
     connected: Arc<AtomicU32>,
     connection: Option<PgConnection>,
     /// The connection attempt in progress.
@@ -104,12 +107,15 @@ struct Task {
     /// Describes the other server that has taken the lock from this one, if any.
     taken_by: LockHolder,
     problem: ConnectProblem,
-    /// Process id of our newest backend.
+    /// The process id of our newest backend. A new connection terminates that backend if it still holds the lock.
     backend: i32,
+    /// The key of the writer's advisory lock.
     lock_key: i32,
+    /// Heads advance before their rows are stored, so the cache is cleared whenever a commit fails.
     heads: Heads,
     /// How far each queue of the outbox has been deleted, so that later deletions skip those rows.
     outbox_cleared: ClearedCache,
+    /// The unused message ids of the reserved block run from here to just below `message_block_end`.
     next_message_id: i64,
     message_block_end: i64,
     unresolved: Option<Unresolved>,
@@ -209,7 +215,7 @@ impl Task {
         deadline: Instant,
     ) -> Result<Vec<Position>, CommitError> {
         if self.setup.is_member() && !self.claimed {
-            // Taking the lock now would block the member that owns these archives.
+            // A member may write only between `claim` and `release`. At other times, a commit must not connect and take the lock.
             return Err(Error::Unavailable(
                 "this member does not hold the archive writer's lock".into(),
             )
@@ -278,6 +284,7 @@ impl Task {
         allocation: Allocation,
         deadline: Instant,
     ) -> Attempt {
+        // A row whose owner no longer exists is not stored, and is reported with position 0.
         let positions: Vec<_> = allocation
             .rows
             .iter()
@@ -285,6 +292,7 @@ impl Task {
             .collect();
         let (sql, arguments) = match statement::build(batch, &allocation, &self.outbox_cleared) {
             Ok(Some(built)) => built,
+            // The batch has nothing to write.
             Ok(None) => return Attempt::Done(positions),
             Err(failure) => {
                 self.heads.clear();
@@ -414,7 +422,8 @@ impl Task {
         if self.connection.is_none() {
             self.connect().await?;
         }
-        // For a member, `Members::open` has already made this check; repeating it would delay the member's first slots.
+        // A pooler such as PgBouncer would make the session's lock useless. For a member, `Members::open` has already checked
+        // this; repeating the check would delay the member's first slots.
         if !self.claimed && !self.setup.is_member() {
             self.setup.check_not_pooled(self.backend).await?;
         }

@@ -63,8 +63,9 @@ pub(super) async fn note_compact(
     Ok(())
 }
 
-/// Loads the newest position and time of each owner into `heads`. If this server has `claimed` the database, positions advance at
-/// least to the current time: a restore or a failover may have lost rows, whose positions must not be reused.
+/// Loads the newest position and time of each owner into `heads`. If this server has `claimed` the database (it is serving),
+/// positions advance at least to the current time in microseconds: a restore or a failover may have lost rows, whose positions
+/// must not be reused.
 ///
 /// This also copies the watermark from the owner's newest row (see `encode_flags`) to `archive_owner`, because later rows may lack
 /// it, for example if the owner has been offline since a crash.
@@ -78,7 +79,8 @@ pub(super) async fn load_heads(
     claimed: bool,
 ) -> Result<(), Error> {
     // `pos_floor` covers the positions of deleted rows. `flags >> 3` is a row's distance to the watermark, or 0 if unknown, and
-    // `told` is that watermark if it is ahead of `archive_owner`. Imports can still add rows up to `last_imported`.
+    // `told` is that watermark if it is ahead of `archive_owner`. If `claimed`, the first block reaches at least to
+    // `last_imported`, because imports can still add rows up to there, and those are never compact.
     let last_imported = Position::LAST_IMPORTED.0;
     let sql = format!(
         "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,
@@ -138,6 +140,7 @@ pub(super) enum Probe {
 impl Probe {
     /// Picks a row of the batch. `None` if it adds no archive or outbox row, and so can safely be written again.
     pub(super) fn of(batch: &Commit, positions: &[Position]) -> Option<Probe> {
+        // Position 0 marks a row that is not written, because its owner no longer exists.
         let archived = batch.rows.iter().zip(positions).find(|(_, pos)| pos.0 > 0);
         let archived = archived.map(|(row, pos)| Probe::Archive(row.owner, *pos));
         archived.or_else(|| Some(Probe::Outbox(batch.outbox.first()?.seq)))

@@ -22,6 +22,8 @@ const REMOVE_STEP_ROWS: u32 = 1000;
 /// Pages of the search index rewritten after a removal, about 4 MB. SQLite merges the rest of a larger index as it grows.
 const MERGE_PAGES: i64 = 1000;
 
+/// Everything that a session needs at login; `login` appends the condition. The last column says whether the private XML has
+/// states of conversations, such as muted or archived ones.
 const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
      a.blocked, a.last_at, a.last_status, o.acked_up_to, o.acked_above,
@@ -43,6 +45,7 @@ fn last_activity(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<LastAct
     }))
 }
 
+/// Reads the columns of `status_columns!` from `index` on. Here and below, the inner error is a value that cannot be decoded.
 fn status(row: &Row<'_>, index: usize) -> rusqlite::Result<Result<AccountStatus, Error>> {
     let columns = StatusRow {
         source: row.get(index)?,
@@ -225,13 +228,15 @@ impl Accounts for Sqlite {
         let removed = self
             .writer
             .run(move |connection, state| {
+                // Without its cached archive position, the writer looks the account up again, and stores no more messages for it.
                 state.heads.forget(id);
                 hooks::insert_if(connection, remove(connection, id)?, &events)
             })
             .await?;
         if removed {
             while self.write(move |c| remove_step(c, id)).await? > 0 {}
-            // The search index only marks rows as deleted; their words disappear when its segments are merged.
+            // The search index only marks rows as deleted; their words disappear when its segments are merged. A negative number
+            // of pages makes FTS5 merge segments of all levels.
             let sql = "INSERT INTO message_words (message_words, rank) VALUES ('merge', ?1)";
             let merged = self.write(move |c| execute(c, sql, [-MERGE_PAGES])).await;
             if let Err(error) = merged {
@@ -307,6 +312,8 @@ fn count(connection: &Connection, host: &str) -> Result<u64, Error> {
     Ok(optional(connection, sql, [host], |row| row.get::<_, i64>(0))?.unwrap_or(0) as u64)
 }
 
+/// Creates an account with an empty archive. `keys` are its encoded credentials, and `missing_keys` records the SCRAM hashes that
+/// they lack. After an error, the caller must roll back.
 pub(super) fn create(
     connection: &Connection,
     host: &str,
@@ -325,6 +332,7 @@ pub(super) fn create(
         |row| row.get(0),
     )?;
     let id = id.ok_or(Error::Conflict("the account already exists"))?;
+    // A trigger has already counted the new account.
     if let Some(max) = accounts_max
         && count(connection, host)? > u64::from(max)
     {
@@ -341,7 +349,10 @@ pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> R
     Ok(execute(connection, sql, params![id.0, keys, missing])? > 0)
 }
 
+/// Deletes an account with its PEP nodes, and its affiliations and subscriptions in other pubsub nodes. Its row in
+/// `removed_account` is the removal mark, which says that `remove_step` still has to delete its archive.
 fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
+    // The non-contacts that it wrote to must keep counting towards its host's spam limit.
     execute(connection, crate::strangers::KEEP_COUNTING, [id.0])?;
     let jid: Option<String> = optional(
         connection,

@@ -30,6 +30,7 @@ const FORGET_STEP_ACCOUNTS: usize = 64;
 #[async_trait]
 impl Archive for Sqlite {
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError> {
+        // The ticket identifies this commit in `ledger`, which has outcomes of commits and is not the ledger of delivery debts.
         let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
         let stage = Arc::new(Mutex::new(Stage::Queued));
         let (answer, mut answered) = oneshot::channel();
@@ -175,6 +176,7 @@ impl Archive for Sqlite {
         &self,
         owners: &[(AccountId, ArchiveRetention)],
     ) -> Result<Vec<AccountId>, Error> {
+        // Retention may have work if the oldest archived row is too old, or the positions span more than the quota of rows.
         let sql = "SELECT 1 FROM (SELECT pos, at FROM archive WHERE owner = ?1 AND flags & 1 = 1 ORDER BY pos LIMIT 1)
                    WHERE at < ?2 OR (SELECT max(pos) FROM archive WHERE owner = ?1) - pos >= ?3";
         let owners = owners.to_vec();
@@ -222,6 +224,8 @@ impl Archive for Sqlite {
             let first = first_at_or_after(connection, owner, not_before)?;
             let rows = all(
                 connection,
+                // The newest sent rows, while their running total fits into `bytes_max`; the first is always returned.
+                // `unpacked_size` is set if the stanza is stored compressed.
                 "SELECT a.pos, a.at, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes), a.unpacked_size FROM
                  (SELECT s.*, sum(s.size) OVER (ORDER BY s.pos DESC) AS total,
                   row_number() OVER (ORDER BY s.pos DESC) AS number FROM
@@ -265,7 +269,8 @@ fn retain(
     retention: ArchiveRetention,
     limit: u32,
 ) -> Result<Retained, Error> {
-    // Rows below `cutoff` are deleted. Within a backward clock step, each row's own time decides.
+    // Rows below `cutoff` are deleted. If the clock was set back across `not_before`, times are out of order from there up to
+    // `step_end`, and each row's own time decides.
     let (mut cutoff, mut step_end) = (0, 0);
     let not_before = retention.not_before.unwrap_or_default();
     if retention.not_before.is_some() {
@@ -315,6 +320,8 @@ fn retain(
     })
 }
 
+/// Deletes up to `limit` paid rows that exist only for delivery, account by account from `from` on. The result has the account at
+/// which to continue, which stays the same while it may have more such rows.
 fn forget_paid(connection: &Connection, from: AccountId, limit: u32) -> Result<DebtCleanup, Error> {
     let mut forgotten = DebtCleanup {
         rows_deleted: 0,

@@ -17,7 +17,7 @@ use crate::{AccountId, Commit, Error, Position, Timestamp, Tombstone};
 /// Texts indexed per transaction. The number is small, so that a message queued behind them is not noticeably delayed.
 pub(super) const WORDS_STEP_TEXTS: u32 = 512;
 
-/// Writes the batch in the caller's open transaction, and returns the position of each row.
+/// Writes the batch in the caller's open transaction. Returns the position of each row, or 0 if its owner no longer exists.
 pub(super) fn commit(
     connection: &Connection,
     state: &mut WriterState,
@@ -61,6 +61,7 @@ pub(super) fn insert(
 ) -> Result<(), Error> {
     let ids = insert_messages(connection, state, batch, assignments)?;
     insert_rows(connection, batch, assignments, &ids)?;
+    // Only an import has `imported_ids`: each row's id on the old server.
     for ((id, row), assigned) in batch.imported_ids.iter().zip(&batch.rows).zip(assignments) {
         if let Some((pos, _)) = assigned {
             let sql = "INSERT INTO imported_id (owner, id, pos) VALUES (?1, ?2, ?3)";
@@ -106,6 +107,7 @@ fn record_clock_step(connection: &Connection, step: BackwardStep) -> Result<(), 
     Ok(())
 }
 
+/// What a row is stored with. `None` if its owner no longer exists, so that the row is skipped.
 type PositionAndTime = Option<(Position, Timestamp)>;
 
 fn assign_positions(
@@ -167,6 +169,7 @@ fn insert_messages(
         )?;
         state.next_message = next.unwrap_or(1);
     }
+    // For each message, the number of rows that will refer to it.
     let mut owners = vec![0_i64; batch.messages.len()];
     for (row, assigned) in batch.rows.iter().zip(assignments) {
         let count = owners
@@ -291,6 +294,7 @@ pub(super) fn release_message(connection: &Connection, message: i64) -> Result<(
         "DELETE FROM message_text WHERE message = ?1",
         "DELETE FROM message_words WHERE rowid = ?1",
     ] {
+        // Stop if the message is still referenced, or has no text.
         if execute(connection, sql, [message])? == 0 {
             break;
         }

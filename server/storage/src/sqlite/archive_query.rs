@@ -18,6 +18,7 @@ use crate::{
     Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
 };
 
+/// The columns that `archived_row` reads. `unpacked_size` is set if the stanza is stored compressed.
 const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes), a.unpacked_size";
 
 fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
@@ -92,6 +93,7 @@ fn bounds(
     if filter.start.is_none() && filter.end.is_none() {
         return Ok((low, high));
     }
+    // If the clock was set back across a time, `around` widens it to the ends of that period, where the binary search is valid.
     let steps = clock_steps(connection)?;
     if let Some(start) = filter.start {
         let (start, _) = steps.around(start);
@@ -171,9 +173,9 @@ fn conditions(
 
 /// The SQL condition that a row's message contains all search terms. Its parameters are appended to `values`.
 ///
-/// `parts` are terms in scripts without spaces, which match as substrings. If they were split the older way (`is_unmarked`), they
-/// skip the texts with the pseudo-word `MARKED`. All owners share the index, so `words` are searched with the owner's
-/// pseudo-word.
+/// `parts` are terms in scripts without spaces, which match as substrings. Older versions dropped combining marks from such text.
+/// Terms split that way (`is_unmarked`) skip the texts that kept their marks, which have the pseudo-word `MARKED`. All owners
+/// share the index, so `words` are searched together with the pseudo-word that marks the owner's messages.
 fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> String {
     let json = |texts: &[String]| serde_json::to_string(texts).expect("strings have a JSON form");
     let mut all = Vec::new();
@@ -214,6 +216,8 @@ fn has_compact_rows(connection: &Connection, owner: AccountId) -> Result<bool, E
     Ok(optional(connection, sql, [owner.0], |_| Ok(()))?.is_some())
 }
 
+/// Reads one page, and one more row to learn whether the page is the last. A text search reads the archive in growing steps, and
+/// asks the word index only for the message ids of each step, so that a common word stays cheap. Other queries take one step.
 pub(super) fn page(
     connection: &Connection,
     owner: AccountId,

@@ -82,6 +82,7 @@ impl Imports for Sqlite {
         let marks = marks.to_vec();
         self.write(move |connection| {
             for ImportMark { key, digest } in marks {
+                // An empty digest asks for the removal of the mark.
                 if digest.is_empty() {
                     execute(connection, remove, params![owner.0, key])?;
                 } else {
@@ -97,6 +98,7 @@ impl Imports for Sqlite {
         if let Some(found) = self.read_page(move |c| place(c, owner)).await? {
             return Ok(found);
         }
+        // The first call reserves the range. The writer's cached position is dropped, so that new messages go above the range.
         let sql = "INSERT OR IGNORE INTO imported_owner (owner, next_pos) SELECT owner, ?2 FROM archive_owner WHERE owner = ?1";
         let reserved = self.writer.run(move |connection, state| {
             execute(connection, sql, [owner.0, Position::FIRST_IMPORTED.0])?;
@@ -119,6 +121,7 @@ impl Imports for Sqlite {
         let acknowledge =
             "UPDATE archive_owner SET acked_up_to = max(acked_up_to, ?2) WHERE owner = ?1";
         let stored = self.writer.run(move |connection, state| {
+            // Both updates must find their row: the batch starts at the next position, and the owner still exists.
             let count = history.rows.len() as i64;
             if execute(connection, advance, [owner.0, first.0, count])? == 0
                 || execute(connection, acknowledge, [owner.0, acked_up_to.0])? == 0

@@ -22,6 +22,7 @@ use crate::{
 impl Invitations for Sqlite {
     async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
         let new = new.clone();
+        // Nothing is inserted if the inviter already has `limit` unexpired invitations, including used ones.
         let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
                        created_by, creator_account, creator_token)
                    SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14
@@ -70,6 +71,8 @@ impl Invitations for Sqlite {
     ) -> Result<bool, Error> {
         let (id, host, localpart) = (id.to_owned(), host.to_owned(), localpart.to_owned());
         let (keys, events) = (encode_credentials(credentials), events.to_vec());
+        // Consumes one use, and fails if the invitation is for another host or name. It returns the inviter's `new_since`, so
+        // that the new account gets the same spam limits.
         let sql = concat!(
             "UPDATE invitation SET state = CASE WHEN extra_uses > 0 THEN 0 WHEN inviter IS NULL THEN 3 ELSE 1 END,
              extra_uses = max(extra_uses - 1, 0),
@@ -97,6 +100,7 @@ impl Invitations for Sqlite {
                 now,
                 accounts_max,
             )?;
+            // The inviter's contact policy applies too, or she could escape it by inviting herself.
             execute(
                 connection,
                 &numbered(INHERIT_POLICY),

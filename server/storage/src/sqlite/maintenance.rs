@@ -21,7 +21,9 @@ use crate::{
 const BACKUP_STEP_PAGES: std::ffi::c_int = 512;
 /// Rows of one kind deleted in one transaction of a sweep.
 const SWEEP_STEP_ROWS: u32 = 1000;
+/// The pause between two steps of shrinking the file, which leaves the writer thread to other writes.
 const RECLAIM_PAUSE: Duration = Duration::from_millis(20);
+/// Resend keys are digests of sent messages, which detect duplicates. The newest ones are in the short table `resend_key_log`.
 const SWEEP_RESEND_KEYS: &str = "DELETE FROM resend_key WHERE (account, at, key) IN
      (SELECT account, at, key FROM resend_key WHERE at < ?1 LIMIT ?2)";
 
@@ -132,6 +134,7 @@ impl Maintenance for Sqlite {
         Ok(Some(MaintenanceLock { _lock: None }))
     }
 
+    /// Only PostgreSQL has monthly partitions to create.
     async fn prepare_ahead(&self, _now: Timestamp) -> Result<(), Error> {
         Ok(())
     }
@@ -157,6 +160,7 @@ impl Maintenance for Sqlite {
             let sql = "DELETE FROM resend_key_log WHERE at < ?1";
             deleted += execute(connection, sql, [resend_keys_before.0])? as u64;
             deleted += sweep_archives(connection)? + remove_node_step(connection, None)?;
+            // Expired room name reservations, CAPTCHAs and spam counters come last, because reservations have no index by time.
             if deleted == 0 {
                 for sql in SWEEP_EXPIRED {
                     deleted += execute(connection, sql, [resend_keys_before.0])? as u64;

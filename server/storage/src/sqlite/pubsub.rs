@@ -227,6 +227,7 @@ impl Pubsub for Sqlite {
             let before = stored()?;
             let outcome = publish(connection, node, &item, conditions)?;
             let after = stored()?;
+            // The error rolls the item back. A replacement that needs no more space is allowed even above the limit.
             if after > before && after > conditions.service_bytes {
                 return Err(Error::Full("the items of a pubsub service"));
             }
@@ -263,6 +264,7 @@ impl Pubsub for Sqlite {
 
     async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error> {
         self.write(move |connection| {
+            // An older server changes a configuration without updating `pubsub_expiry`, so a row of another version is ignored.
             let sql = "SELECT e.seconds FROM pubsub_node n JOIN pubsub_expiry e ON e.node = n.id AND e.version = n.version
                        WHERE n.id = ?1";
             let seconds: Option<i64> = optional(connection, sql, [node], |row| row.get(0))?;
@@ -327,6 +329,7 @@ impl Pubsub for Sqlite {
     }
 
     async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error> {
+        // With a slash appended, the bare JID and all full JIDs of the account start with this.
         let prefix = format!("{account}/");
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND instr(publisher || '/', ?2) <> 1 LIMIT 1";
         let found = self.read(move |c| optional(c, sql, params![node, prefix], |_| Ok(())));
@@ -445,6 +448,7 @@ impl Pubsub for Sqlite {
             if count.ok_or(Error::Conflict("no such pubsub node"))? >= subscriptions_max {
                 return Err(Error::Full("subscriptions of the pubsub node"));
             }
+            // `since` gets the node's counter of items and events, so that the subscriber is notified only of later ones.
             let sql =
                 "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                  SELECT id, ?2, ?3, ?4, ?5, ?6, item_seq FROM pubsub_node WHERE id = ?1 ON CONFLICT DO NOTHING";

@@ -1,4 +1,5 @@
-//! Changes to pubsub nodes on SQLite. Each runs in its caller's transaction.
+//! Changes to pubsub nodes on SQLite. Each runs in its caller's transaction. A node's `key` is its id, and its *maker* is the
+//! account that created it.
 
 use rusqlite::{Connection, params};
 
@@ -130,6 +131,8 @@ pub(super) fn forget(connection: &Connection, account: &str) -> Result<(), Error
     Ok(())
 }
 
+/// Stores the maximum age of a node's items, with the configuration version that it came from. Expiry ignores it under any other
+/// version, because an older server changes a configuration without writing here.
 pub(super) fn set_max_age(
     connection: &Connection,
     key: i64,
@@ -186,6 +189,7 @@ pub(super) fn publish(
     let row = optional(connection, sql, [key], |row| Ok((row.get(0)?, row.get(1)?)))?;
     let (seq, version): (i64, i64) =
         row.ok_or(Error::Conflict("the pubsub node no longer exists"))?;
+    // Publishers are compared by their bare JIDs.
     if !conditions.replaces_others {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND id = ?2
                    AND substr(publisher, 1, instr(publisher || '/', '/') - 1)
@@ -213,6 +217,7 @@ pub(super) fn publish(
         ],
     )?;
     let mut trimmed = Vec::new();
+    // If the configuration has changed since the caller read it, its retention limits are outdated and could delete too much.
     if version == conditions.version {
         set_max_age(connection, key, conditions.retention.seconds)?;
         trimmed = trim(connection, key, conditions.retention.items)?;

@@ -6,7 +6,7 @@ use rusqlite::{Connection, params};
 use super::{Sqlite, all, execute};
 use crate::{AccountId, Error, Push, PushDue, PushRegistration, Timestamp};
 
-/// Writes markers in the caller's open transaction.
+/// Writes markers in the caller's open transaction. A marker replaces only an older one.
 pub(super) fn mark(connection: &Connection, markers: &[PushDue]) -> Result<(), Error> {
     let sql = "INSERT INTO push_due (account, device, at, summary) VALUES (?1, ?2, ?3, ?4)
                ON CONFLICT (account, device) DO UPDATE SET at = excluded.at, summary = excluded.summary
@@ -32,6 +32,7 @@ impl Push for Sqlite {
                        SELECT id, ?2, ?3, ?4, ?5, ?6 FROM account WHERE id = ?1";
             let values = params![account.0, new.device, new.resource, new.request, new.enabled_at.0, new.refusals];
             execute(connection, sql, values)?;
+            // Keep `max` devices: this one, then those with the fewest refused notifications, then the newest.
             let sql = "DELETE FROM push_registration WHERE account = ?1 AND device IN
                        (SELECT device FROM push_registration WHERE account = ?1
                         ORDER BY device <> ?2, refusals, enabled_at DESC LIMIT -1 OFFSET ?3)";

@@ -91,6 +91,7 @@ fn find(
     let sql = "SELECT jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
                FROM room_affiliation WHERE room = ?1 ORDER BY jid";
     let affiliations = all(connection, sql, [room.id.0], |row| affiliation(row, 0))?;
+    // `heard` and `live` are the fields `sent_up_to` and `knows_occupants`.
     let sql = "SELECT jid, nick, role, presence, heard, live FROM room_occupant WHERE room = ?1 ORDER BY jid";
     let occupants = all(connection, sql, [room.id.0], occupant)?;
     Ok(Some(RoomFound::Room(room, affiliations, occupants)))
@@ -166,6 +167,7 @@ fn create(
         "INSERT INTO archive_owner (owner) VALUES (?1)",
         [id],
     )?;
+    // Drop any reservation of the name by a destroyed room. `meta` has the owner who destroyed it.
     let sql = "DELETE FROM room_gone WHERE service = ?1 AND name = ?2";
     execute(connection, sql, [service, name])?;
     let sql = "DELETE FROM meta WHERE key = ?1";
@@ -184,6 +186,8 @@ fn store_settings(connection: &Connection, room: i64, new: &RoomSettings) -> Res
     Ok(execute(connection, sql, values)? > 0)
 }
 
+/// Deletes a room, and reserves its name if `gone` is given. Rooms share the id space of accounts, so a row in `removed_account`
+/// makes the sweep delete the room's archive later.
 fn destroy(connection: &Connection, room: i64, gone: Option<&RoomGone>) -> Result<bool, Error> {
     let sql = "DELETE FROM room WHERE id = ?1 RETURNING service, name";
     let names = optional(connection, sql, [room], |row| {
@@ -331,6 +335,7 @@ impl Rooms for Sqlite {
         let events = events.to_vec();
         self.writer
             .run(move |connection, state| {
+                // Without its cached archive position, the writer looks the room up again, and stores no more messages for it.
                 state.heads.forget(room);
                 let existed = destroy(connection, room.0, gone.as_ref())?;
                 hooks::insert_if(connection, existed, &events)

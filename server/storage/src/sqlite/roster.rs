@@ -48,6 +48,7 @@ fn find(
     optional(connection, &sql, params![account.0, jid], item)?.transpose()
 }
 
+/// The roster's current version, and its *floor*: the oldest version whose later changes are all still known.
 fn versions(connection: &Connection, account: AccountId) -> Result<(i64, i64), Error> {
     let sql = "SELECT roster_version, roster_floor FROM account WHERE id = ?1";
     Ok(optional(connection, sql, [account.0], |row| {
@@ -56,6 +57,8 @@ fn versions(connection: &Connection, account: AccountId) -> Result<(i64, i64), E
     .unwrap_or_default())
 }
 
+/// Advances the version to the current time in microseconds, or at least by one. A version that a restore has undone, or that an
+/// earlier account of the same name had, is therefore not used again.
 fn next_version(connection: &Connection, account: AccountId) -> Result<i64, Error> {
     let sql = "UPDATE account SET roster_version = max(roster_version + 1, CAST(unixepoch('subsec') * 1000000 AS INTEGER))
                WHERE id = ?1 RETURNING roster_version";
@@ -99,6 +102,7 @@ impl Roster for Sqlite {
             if since < floor || since > version {
                 return Ok(None);
             }
+            // The change that made `since` is read too, because `changes_after` checks that this version really existed.
             let sql = format!("SELECT {COLUMNS} FROM roster WHERE account = ?1 AND version >= ?2");
             let set = all(connection, &sql, [account.0, since], item)?
                 .into_iter()

@@ -66,7 +66,8 @@ fn rows(connection: &Connection, sql: &str, values: Vec<Value>) -> Result<Vec<Ve
     Ok(read)
 }
 
-/// The next rows in key order after the key `after`. Empty at the end of the table, or if an older schema lacks the table.
+/// The next rows in key order after the row `after`, whose first `table.key` cells are its primary key. Empty at the end of the
+/// table, or if an older schema lacks the table.
 pub(crate) fn batch(
     connection: &Connection,
     table: &Table,
@@ -87,10 +88,12 @@ pub(crate) fn batch(
     } else {
         format!("WHERE ({key}) > ({})", placeholders(table.key))
     };
+    // An older schema may lack columns, for which `select_list` substitutes default values.
     let existing = "SELECT name FROM pragma_table_info(?1)";
     let existing = all(connection, existing, [table.name], |row| row.get(0))?;
     let columns = select_list(table, &existing, "BLOB");
     let select = |name: &str| format!("SELECT {columns} FROM {name} {condition}");
+    // The newest rows of `resend_key` wait in a separate log table, and are read as a part of it.
     let logged = log_of(connection, table.name)?.map(|log| format!("UNION {}", select(log)));
     let sql = format!(
         "{} {} ORDER BY {key} LIMIT {BATCH_ROWS}",
@@ -164,6 +167,7 @@ pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result
     Ok(())
 }
 
+/// The number of rows in all tables, including those that still wait in a log table.
 pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
@@ -181,6 +185,7 @@ pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     Ok(total)
 }
 
+/// Each table's row count and checksum. The checksum is a sum of row digests, so it does not depend on their order.
 pub(crate) fn counts(
     connection: &Connection,
     progress: Progress<'_>,

@@ -36,6 +36,7 @@ fn upload(row: &Row<'_>) -> rusqlite::Result<Result<Upload, Error>> {
     }))
 }
 
+/// The size of a host's unexpired files, including recent upload slots whose files may still arrive.
 fn host_bytes(connection: &Connection, host: &str, now: Timestamp) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(size), 0) FROM upload
                WHERE host = ?1 AND expires_at > ?2 AND (stored_at IS NOT NULL OR made_at > ?3)";
@@ -57,6 +58,7 @@ impl Uploads for Sqlite {
             let exists = "SELECT 1 FROM account WHERE id = ?1";
             optional(connection, exists, [account], |_| Ok(()))?
                 .ok_or(Error::Conflict("the account no longer exists"))?;
+            // The daily limit is reached if the last 24 hours have `per_day` uploads. The oldest of those decides when to retry.
             let first_of_day = "SELECT made_at FROM upload WHERE account = ?1 AND made_at > ?2
                                 ORDER BY made_at DESC LIMIT 1 OFFSET ?3";
             let values = params![account, upload.made_at.0 - DAY, limits.per_day.saturating_sub(1)];
@@ -64,6 +66,7 @@ impl Uploads for Sqlite {
             if let Some(first) = first {
                 return Ok(Reserved::NotBefore(Timestamp(first + DAY)));
             }
+            // The bytes that cannot be evicted now (those of unfinished uploads too), and those that never can.
             let used = "SELECT coalesce(sum(size) FILTER (WHERE stored_at IS NULL OR purpose IN (1, 3)), 0),
                         coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0) FROM upload
                         WHERE account = ?1 AND expires_at > ?2 AND (stored_at IS NOT NULL OR made_at > ?3)";
@@ -190,6 +193,7 @@ impl Uploads for Sqlite {
             for id in &ids {
                 let sql = "UPDATE upload SET stored_at = NULL, expires_at = 0 WHERE id = ?1";
                 execute(connection, sql, [id])?;
+                // A removed account has no daily limit that would need the row.
                 let sql =
                     "DELETE FROM upload WHERE id = ?1 AND account NOT IN (SELECT id FROM account)";
                 execute(connection, sql, [id])?;
@@ -212,6 +216,7 @@ impl Uploads for Sqlite {
     }
 
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error> {
+        // `~` is the last printable ASCII character, so the range has the ids with this prefix.
         let (first, last) = (beginning.to_owned(), format!("{beginning}~"));
         let sql = "SELECT id, stored_at FROM upload WHERE id >= ?1 AND id < ?2";
         self.read(move |c| {

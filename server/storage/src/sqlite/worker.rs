@@ -31,10 +31,12 @@ const INDEX_AFTER_IDLE: Duration = Duration::from_millis(100);
 /// The state that the writer thread keeps between transactions.
 #[derive(Default)]
 pub(crate) struct WriterState {
+    /// A cache of the position and time of each archive's newest row. Like `next_message`, it advances before the commit, so both
+    /// are reset after a rollback.
     pub heads: Heads,
     /// The next message's id, or 0 if it has not been read from the database yet.
     pub next_message: i64,
-    /// An estimate of the texts not yet in the full-text index. Indexing starts when it reaches `WORDS_STEP_TEXTS`.
+    /// An estimate of the message texts not yet in the full-text index. Indexing starts when it reaches `WORDS_STEP_TEXTS`.
     pub unindexed: u32,
 }
 
@@ -129,6 +131,7 @@ struct Threads<J> {
     sender: Mutex<Option<SyncSender<J>>>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     deadline: Duration,
+    /// The number of queued jobs that no thread has taken yet.
     waiting: Arc<AtomicU32>,
 }
 
@@ -292,7 +295,7 @@ fn next_write(
             if let Err(failure) = &indexed {
                 tracing::warn!(%failure, "cannot update the full-text index; searches are slower until it has caught up");
             }
-            // After a failure, indexing is retried when more texts arrive.
+            // If more texts may be waiting, another step is due. After a failure, indexing is retried when more texts arrive.
             state.unindexed = u32::from(indexed.unwrap_or(false)) * WORDS_STEP_TEXTS;
         }
         if state.unindexed == 0 {

@@ -28,13 +28,18 @@ const QUEUE_COMMITS_MAX: usize = 1024;
 /// The handle through which the engine sends requests to the writer task.
 pub(crate) struct Writer {
     setup: Setup,
+    /// `None` after `close`.
     sender: Mutex<Option<mpsc::Sender<Request>>>,
     ledger: Arc<Mutex<CommitLedger>>,
+    /// The number of the task's open connections: 0 or 1.
     connected: Arc<AtomicU32>,
     taken_by: LockHolder,
+    /// Why the task has no connection, although it has claimed the database.
     problem: ConnectProblem,
+    /// The number of requests that the task has not received yet.
     waiting: Arc<AtomicU32>,
     next_ticket: AtomicU64,
+    /// How long a commit may take, including its time in the queue and its retries.
     deadline: Duration,
     task: Mutex<Option<JoinHandle<()>>>,
 }
@@ -47,7 +52,8 @@ impl Writer {
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
-            // Each run of a cluster member has its own writer's lock. A standalone server locks the whole database.
+            // Each run of a cluster member has its own writer's lock. A member without a run takes `ARCHIVES`, which the other
+            // writers share, exclusively. A standalone server locks the whole database.
             lock_key: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
@@ -134,7 +140,7 @@ impl Writer {
             .map_err(|_| Error::Unavailable("database is closed".into()))
     }
 
-    /// Takes the writer's lock.
+    /// Claims the database: takes the writer's lock, which the task then keeps even while idle, until `release`.
     pub(crate) async fn claim(&self) -> Result<(), Error> {
         let (answer, answered) = oneshot::channel();
         self.send(Request::Claim { answer })?;
