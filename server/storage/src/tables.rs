@@ -139,7 +139,7 @@ pub(crate) fn key_names(table: &Table) -> String {
 
 /// Whether PostgreSQL may reject this row, because it has an overlong key from an older version, or a NUL in a text.
 pub(crate) fn may_be_rejected(table: &Table, row: &[Cell]) -> bool {
-    // A node's service and name are indexed too, although they are not in its primary key.
+    // The first three columns of `pubsub_node` are its id, service and name. The last two have an index of their own.
     let indexed = if table.name == "pubsub_node" {
         3
     } else {
@@ -175,6 +175,7 @@ pub(crate) fn row_digest(cells: &[Cell]) -> u64 {
             hash = (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
         }
     };
+    // Each cell starts with a tag for its type, and a text or binary value with its length, so that cell boundaries count.
     for cell in cells {
         match cell {
             Cell::Null => add(&[0]),

@@ -8,7 +8,8 @@ use async_trait::async_trait;
 use crate::sql::{Row, Sql, Transaction, statement};
 use crate::{Error, HookEvent, Timestamp};
 
-/// A reservation takes at most half of what is left of a quota, or this many bytes if that is more.
+/// A reservation takes at most half of what is left of a quota, so that other transfers can run too. If half is less than this,
+/// it may take up to this many of the bytes that are left.
 const LAST_RESERVATION_BYTES: u64 = 64 * 1024;
 
 /// The usage record of one transfer.
@@ -182,7 +183,8 @@ pub(crate) struct Charge {
 }
 
 impl Transfer {
-    /// The name and the host of each counter that it is charged to.
+    /// The name and the host of each counter that it is charged to: the account's, the host's, and the whole server's, whose name
+    /// is empty.
     pub(crate) fn counters(&self) -> [(&str, &str); 3] {
         let (account, host) = (self.account.as_str(), self.host.as_str());
         [(account, host), (host, host), ("", "")]
@@ -194,6 +196,7 @@ impl Transfer {
         request: Reservation,
         stored: &Stored,
     ) -> Result<Charge, Allowance> {
+        // A counter's bytes and its number of transfers.
         let usage = |name: &str| {
             let found = stored.usage.iter().find(|row| row.0 == name);
             found.map_or((0, 0), |row| (row.1.max(0) as u64, row.2.max(0) as u64))
@@ -201,12 +204,14 @@ impl Transfer {
         let (quotas, transfers) = (request.quotas, usage(&self.account).1);
         let charged = match stored.record {
             Some((charged, false)) => charged,
+            // The account has a limit (not 0), and has already started that many transfers.
             None if request.is_first && (1..=transfers).contains(&quotas.account_transfers) => {
                 return Err(Allowance::Exhausted(TransferQuota::AccountTransfers));
             }
             None if request.is_first => 0,
             _ => return Err(Allowance::Ended),
         };
+        // An ended transfer is charged the bytes that it relayed. A running one is also charged its reservation.
         let mut total = self.bytes;
         if self.outcome.is_none() {
             let still_reserved = (charged as u64).saturating_sub(self.bytes);

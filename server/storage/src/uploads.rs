@@ -1,4 +1,7 @@
 //! XEP-0363: records of uploaded files, with their owners and expiry times. The contents are not stored in the database.
+//!
+//! An upload *slot* is the permission to upload one file, and is unrelated to a cluster's slots. If an account exceeds its quota,
+//! its oldest message and ephemeral files are *evicted*: they expire at once, and maintenance deletes them later.
 
 use async_trait::async_trait;
 
@@ -105,7 +108,7 @@ pub trait Uploads {
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;
 
     /// The oldest slots that were created before `made_before`, have no stored file and are valid at `now`, with their creation
-    /// times.
+    /// times. Their clients may have uploaded the files directly to a bucket, so maintenance looks for them there.
     async fn upload_unfinished(
         &self,
         made_before: Timestamp,

@@ -10,8 +10,8 @@ use std::borrow::Cow;
 use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
-/// The limits on the number and total size of a text's words. PostgreSQL indexes at most 1 MiB, including the owners'
-/// pseudo-words.
+/// The limits on the number and total size of a text's words. PostgreSQL indexes at most 1 MiB. That includes a pseudo-word `:ID`
+/// for each account or room that has the message in its archive, by which a search is limited to one archive.
 const WORDS_MAX: usize = 4000;
 const BYTES_MAX: usize = 960 << 10;
 /// The maximum characters kept of a word, and of a run in a script without spaces.
@@ -118,7 +118,8 @@ pub(crate) struct SearchTerms {
     pub words: Vec<String>,
     /// Terms in scripts without spaces. They are matched as substrings, because the word boundaries are unknown.
     pub parts: Vec<String>,
-    /// Whether this applies only to texts indexed without [`MARKED`].
+    /// Whether the terms were split at combining marks, as earlier versions did. `parts` then match only texts that were indexed
+    /// without [`MARKED`].
     pub is_unmarked: bool,
 }
 

@@ -26,7 +26,8 @@ pub struct HostCertificate {
     /// Whether it is from a file, from ACME or from the local CA.
     pub origin: Origin,
     info: CertificateInfo,
-    /// Whether its files have one of the preferred names in the option reference.
+    /// Whether its files are named `HOST.pem`, `HOST.crt` and `HOST.key`, or `HOST/fullchain.pem` and `HOST/privkey.pem`. That
+    /// decides between certificates that are otherwise equally good and equally new.
     pub(crate) has_preferred_name: bool,
     /// The rustls configurations that present it.
     pub(crate) configs: Configs,
@@ -75,7 +76,7 @@ impl HostCertificate {
 /// What is read from a leaf certificate.
 #[derive(Clone, Debug)]
 pub struct CertificateInfo {
-    /// dNSName entries in lower case, `*.` wildcards included, and addresses.
+    /// The subjectAltName's DNS names in lower case, including `*.` wildcards, and its IP addresses.
     pub names: Vec<String>,
     /// Start of its validity.
     pub not_before: SystemTime,

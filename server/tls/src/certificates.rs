@@ -56,8 +56,8 @@ impl CertificateSet {
             ignored_files,
             ..CertificateSet::default()
         };
-        // An unreadable file may contain a host's certificate, so the loop below reports an error instead of using the local CA.
-        // It does use it if ACME will soon replace that certificate, or if the name had a certificate before this load.
+        // An unreadable file may contain a host's certificate, so the loop below reports an error instead of using the local CA,
+        // unless ACME will soon replace the local certificate, or the name had a certificate before this load.
         let unreadable = broken_files.iter().find(|file| file.is_unreadable);
         let unreadable = unreadable.filter(|_| !config.acme.agree_terms).cloned();
         let mut problems = Vec::new();
@@ -150,6 +150,7 @@ impl CertificateSet {
             let is_broken = broken_files
                 .iter()
                 .any(|file| file.path == certificate.source);
+            // An expired old certificate is better than none, but only a valid one may replace an invalid one.
             let is_needed = unserved.iter().any(|(host, is_valid)| {
                 covers(&certificate.names, host)
                     && (is_valid.is_none() || certificate.is_valid_at(now))

@@ -58,7 +58,7 @@ pub struct UsableCertificate {
     pub(crate) key: Arc<dyn SigningKey>,
     /// What is read from the leaf.
     pub info: CertificateInfo,
-    /// Whether its files have one of the preferred names in the option reference.
+    /// Whether its files are named `HOST.pem`, `HOST.crt` and `HOST.key`, or `HOST/fullchain.pem` and `HOST/privkey.pem`.
     pub(crate) has_preferred_name: bool,
     /// The files with its key.
     pub key_files: Vec<PathBuf>,
@@ -138,6 +138,7 @@ impl CertificatesInUse<'_> {
 
     /// Whether this certificate would be presented for a host if its key were available.
     fn would_be_presented(&self, info: &CertificateInfo) -> bool {
+        // Without its key, a certificate's files cannot have a preferred name.
         let rank = info.rank(Origin::File, false, self.now);
         let is_better = |host: &String| {
             self.choice
@@ -330,6 +331,7 @@ impl Pool {
         for (at, certificate) in self.certificates.iter().enumerate() {
             by_subject.entry(&certificate.subject).or_default().push(at);
         }
+        // The host certificates that have a key, each as its rank, its index, its file, its key and its properties.
         let mut candidates = Vec::new();
         for (at, certificate) in self.certificates.iter().enumerate() {
             let (Some(key), Ok(info)) = (self.keys.get(&certificate.public_key), &certificate.info)
@@ -425,6 +427,7 @@ impl Pool {
                 .filter(is_issuer)
                 .filter(|at| !is_root(at))
                 .filter(signed);
+            // Take the issuer from the leaf's file, or else the intermediate from another file that expires last.
             let next = same_file()
                 .find(signed)
                 .or_else(|| other_files.max_by_key(|at| self.certificates[**at].not_after))
@@ -500,6 +503,7 @@ impl Pool {
         };
         let certificate = &self.certificates[at];
         let has_key = self.keys.contains_key(&certificate.public_key);
+        // `Ok` is a certificate with domain names. One without names and without a key is taken for a CA's.
         match &certificate.info {
             Ok(info) if has_key => {
                 let better = in_use.choice.find(&info.names[0]);

@@ -45,7 +45,7 @@ pub enum HandshakeError {
 pub enum TlsKind<'a> {
     /// After `<starttls/>`, in a stream to this host.
     Starttls {
-        /// The prepared domain of the stream header's `to`.
+        /// The normalised domain of the stream header's `to`.
         host: &'a str,
     },
     /// Direct TLS, from the first byte (XEP-0368).
@@ -69,7 +69,8 @@ pub struct TlsInfo {
     pub client_certificate: Option<CertificateDer<'static>>,
     /// Why the client's certificate was rejected, if it was.
     pub client_certificate_error: Option<rustls::Error>,
-    /// Whether the client is connected to this process and started TLS with `<starttls/>`.
+    /// Whether the client is connected to this process and started TLS with `<starttls/>`. `accept` leaves it false, and the
+    /// stream's negotiation sets it.
     pub by_starttls: bool,
 }
 
@@ -139,6 +140,8 @@ pub async fn accept(
     };
     let configs = &certificate.configs;
     let asks_client = asks_client(&certificates, name.as_deref(), kind);
+    // `external` requests a client certificate, for SASL EXTERNAL, and `plain` does not. TURN shares the configuration of
+    // STARTTLS, because that has no ALPN.
     let (plain, external) = match kind {
         TlsKind::Starttls { .. } => (&configs.starttls, &configs.starttls_external),
         TlsKind::Direct => (&configs.direct, &configs.direct_external),

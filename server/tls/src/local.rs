@@ -99,7 +99,8 @@ impl Authority {
         format!("{}{}", self.pem, self.key)
     }
 
-    /// Replaces the CA with one from [`Authority::to_pem`]. Host certificates are reissued when they are next loaded.
+    /// Replaces the CA with one from [`Authority::to_pem`], so that all members of a cluster share one CA. Host certificates are
+    /// reissued when they are next loaded.
     ///
     /// # Errors
     /// [`Error`] if files cannot be written.
@@ -147,6 +148,7 @@ fn params(
         common_name.chars().take(64).collect::<String>(),
     );
     params.distinguished_name = subject;
+    // Start a day early, for clients whose clocks are behind.
     params.not_before = (now - DAY).into();
     params.not_after = (now + DAY * days).into();
     Ok(params)

@@ -97,7 +97,8 @@ impl TlsContext {
         Ok(ServerTls::new(accept.await?.into()))
     }
 
-    /// Performs the handshake of an outbound connection to `domain`, and presents the certificate of `host`.
+    /// Performs the handshake of an outbound connection to the remote `domain`, and presents the certificate of the local `host`.
+    /// `direct` means direct TLS, which offers ALPN, and `min` is the oldest TLS version to accept.
     ///
     /// # Errors
     /// [`HandshakeError`], after which the connection is closed.
@@ -172,7 +173,8 @@ impl ServerAuthorities {
     }
 }
 
-/// The certificates that a remote server presented. It holds the key of the first. [`PeerChain::validate_for`] validates them.
+/// The certificates that a remote server presented. The handshake has proved only that the server holds the key of the first.
+/// [`PeerChain::validate_for`] validates them.
 #[derive(Clone, Debug)]
 pub struct PeerChain(Vec<CertificateDer<'static>>);
 
@@ -260,6 +262,8 @@ impl PeerChain {
         if covers(&names, &domain) {
             return Ok(());
         }
+        // No DNS name matches. An SRVName or an XmppAddr may name the domain too, unless that could bypass a CA's name
+        // constraints.
         if !self.is_constrained(authorities) {
             let services = service_names(&x509).into_iter();
             let services = services.filter_map(|name| Some(name.strip_prefix(SERVICE)?.to_owned()));

@@ -74,7 +74,9 @@ impl Link {
 #[derive(Default)]
 pub(crate) struct Account {
     pub allocations: usize,
+    /// The rate limit on its relayed bytes.
     pub bandwidth: Bandwidth,
+    /// The rate limit on the bytes of its requests, such as Refresh and CreatePermission.
     pub requests: Bandwidth,
 }
 
@@ -86,6 +88,7 @@ struct Channel {
 
 pub(crate) struct Allocation {
     pub link: Link,
+    /// The user name that created it, `EXPIRY:ACCOUNT`. Later requests must use the same one.
     pub username: String,
     pub account: Arc<str>,
     /// The request that created it, by which a retransmission is recognised.
@@ -94,8 +97,10 @@ pub(crate) struct Allocation {
     pub relayed: SocketAddr,
     pub socket: Arc<Socket>,
     pub expires: Instant,
+    /// The permitted peers, each with the time at which its permission expires.
     permissions: Vec<(IpAddr, Instant)>,
     channels: Vec<Channel>,
+    /// The task that relays datagrams from `socket` to the client.
     reader: AbortHandle,
 }
 
@@ -129,6 +134,7 @@ impl Allocation {
     /// Binds or refreshes a channel, together with its peer's permission. The error is a STUN error code.
     pub fn bind(&mut self, number: u16, peer: SocketAddr, now: Instant) -> Result<(), u16> {
         self.channels.retain(|channel| channel.expires > now);
+        // The number is bound to another peer, or the peer to another number. If both match, the channel is refreshed.
         let conflicts = |channel: &Channel| (channel.number == number) != (channel.peer == peer);
         if self.channels.iter().any(conflicts) {
             return Err(ErrorCode::BAD_REQUEST);
@@ -224,6 +230,7 @@ impl State {
             .map(|port| SocketAddr::new(public, port))
             .filter(|relayed| !self.owners.contains_key(relayed));
         for relayed in free.take(BIND_ATTEMPTS) {
+            // `false`: not dual-stack, because an allocation has one address family.
             match bind_udp(SocketAddr::new(local.unwrap_or(any), relayed.port()), false) {
                 Ok(socket) => return Some((socket, relayed)),
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}

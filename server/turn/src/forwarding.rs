@@ -33,10 +33,12 @@ impl Relay {
             return None;
         }
         let Ok(message) = Message::from_bytes(bytes) else {
+            // This may be a Binding request in the older format of RFC 3489.
             return state.answer_classic(client, bytes, now);
         };
         match message.class() {
             MessageClass::Request => state.answer(self, client, &message, now),
+            // `DONT-FRAGMENT` is not supported, so an indication that demands it is dropped.
             MessageClass::Indication
                 if message.has_method(SEND) && !message.has_attribute(DontFragment::TYPE) =>
             {
@@ -52,6 +54,7 @@ impl Relay {
 
     /// Reads the relay port of a client's allocation, until the allocation aborts this task.
     pub(crate) async fn read_peers(self, client: ClientId, socket: Arc<Socket>) {
+        // The extra byte lets `receive` recognise and drop a datagram that is too long.
         let mut buffer = vec![0; PAYLOAD_BYTES_MAX + 1];
         loop {
             let (length, peer) = receive(&socket, &mut buffer).await;
@@ -78,7 +81,8 @@ impl State {
             return;
         }
         match owner.flatten() {
-            // Many NAT routers would not send the datagram back to this machine.
+            // Deliver directly to the other allocation's client. A datagram sent to this machine's public address would not come
+            // back through many NAT routers.
             Some(owner) => self.send_to_client(owner, relayed, data, now),
             None => drop(
                 self.allocations[&client]

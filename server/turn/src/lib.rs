@@ -2,6 +2,9 @@
 //!
 //! It knows nothing of XMPP. The caller binds the listening sockets, terminates TLS, and decides which peers are allowed.
 //! Port reservations, dual allocations, `DONT-FRAGMENT` and ICMP indications are not supported; WebRTC uses none of them.
+//!
+//! An *allocation* is a UDP port that the relay holds for one client, and its *relayed address* is that port at a public address.
+//! A *peer* is the other party of a call. A *permission* admits one peer's IP address to an allocation.
 
 mod allocation;
 pub mod credentials;
@@ -48,9 +51,10 @@ pub struct Settings {
     pub clock: fn() -> SystemTime,
     /// The addresses at which peers reach the relay, at most one per family. Without any, only STUN is served.
     pub public_addresses: Vec<IpAddr>,
-    /// The addresses of the service's other relays. Only ports in the same range can be reached there.
+    /// The addresses of the other relays, for example on the other members of a cluster. Clients may reach only the ports in
+    /// `ports` there.
     pub other_relays: Vec<IpAddr>,
-    /// The local address of the relay ports of its family. Other relay ports listen on all addresses.
+    /// The address that relay ports of its family (IPv4 or IPv6) are bound to. All other relay ports listen on all addresses.
     pub local_address: Option<IpAddr>,
     /// The range of the relay ports.
     pub ports: RangeInclusive<u16>,
@@ -63,7 +67,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Whether this is a port of one of the service's machines, outside the relay range.
+    /// Whether this is a port outside the relay range, at a public address of this relay or of another one. Such a peer is
+    /// refused, so that clients cannot reach the other services on these machines.
     fn is_service_port(&self, peer: SocketAddr) -> bool {
         let mut own = self.public_addresses.iter().chain(&self.other_relays);
         !self.ports.contains(&peer.port()) && own.any(|address| *address == peer.ip())
@@ -123,11 +128,12 @@ struct State {
     realm: String,
     nonces: Nonces,
     allocations: HashMap<ClientId, Allocation>,
-    /// The owner of each relayed address.
+    /// The client that has each relayed address.
     owners: HashMap<SocketAddr, ClientId>,
     /// The accounts that have allocations, or have just had one.
     accounts: HashMap<Arc<str>, Account>,
     bandwidth: Bandwidth,
+    /// Limits the replies to each network, for requests that count against no account.
     replies: ReplyLimit,
     streams: streams::OpenStreams,
     counts: Counts,
@@ -179,7 +185,7 @@ impl Relay {
             let expired = all.filter(|(_, allocation)| allocation.expires <= now);
             let expired: Vec<ClientId> = expired.map(|(client, _)| *client).collect();
             expired.into_iter().for_each(|client| state.remove(client));
-            // Otherwise an account would get a new burst with each allocation.
+            // Keep an account while its recent traffic still counts, or it would get a new burst with each allocation.
             let is_needed = |one: &Account| one.allocations > 0 || one.bandwidth.is_busy(now);
             state.accounts.retain(|_, account| is_needed(account));
         }

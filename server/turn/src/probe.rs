@@ -45,7 +45,7 @@ pub async fn allocate(server: SocketAddr, credentials: Credentials) -> Result<So
         .request(ALLOCATE, id, &[&transport, &family])
         .await?;
     let delete = Lifetime::new(0);
-    // Without this, the allocation expires by itself.
+    // A Refresh with the lifetime 0 deletes the allocation. If that fails, the allocation expires by itself.
     let _ = session
         .request(REFRESH, TransactionId::generate(), &[&delete])
         .await;
@@ -64,7 +64,7 @@ pub(crate) fn relayed_address(response: &[u8]) -> io::Result<SocketAddr> {
 pub(crate) struct Session {
     pub socket: UdpSocket,
     pub credentials: Credentials,
-    /// From the server's last challenge.
+    /// The realm and nonce of the server's last challenge. Once they are known, requests are signed.
     pub challenge: Option<(Realm, Nonce)>,
 }
 
@@ -132,6 +132,7 @@ impl Session {
         Ok(request.with(realm).with(nonce).signed(&key).finish())
     }
 
+    /// Sends a request, repeats it after each timeout, and returns the response with this transaction id.
     async fn exchange(&self, request: &[u8], id: TransactionId) -> io::Result<Vec<u8>> {
         let response = async || loop {
             let mut response = Vec::with_capacity(MESSAGE_BYTES_MAX);

@@ -30,7 +30,7 @@ const LIFETIMES: RangeInclusive<u32> = 600..=3_600;
 const EXPIRY_GRACE: Duration = Duration::from_secs(12 * 3_600);
 /// The range of RFC 5766, which coturn's clients still use. RFC 8656 ends at 0x4FFF.
 const CHANNELS: RangeInclusive<u16> = 0x4000..=0x7fff;
-/// The requests of one account's allocations. Setting up a call takes a fifth of this.
+/// The rate limit on the requests for one account's allocations. Setting up a call takes a fifth of this.
 const REQUEST_BYTES_PER_SECOND: u64 = 128 << 10;
 const MAPPED_ADDRESS: AttributeType = AttributeType::new(1);
 /// The comprehension-required attributes that requests may have.
@@ -69,6 +69,8 @@ impl State {
         message: &Message,
         now: Instant,
     ) -> Option<Vec<u8>> {
+        // A signed request from a client with an allocation counts against its account, and any other against its network. The
+        // signature is verified only later.
         let allocation = self.allocations.get(&client.id);
         let account = allocation.and_then(|own| self.accounts.get_mut(&own.account));
         let is_admitted = match account.filter(|_| message.has_attribute(MessageIntegrity::TYPE)) {
@@ -80,7 +82,7 @@ impl State {
             None => self.replies.take(client, now),
         };
         if !is_admitted {
-            // On a connection, the client would not repeat its request.
+            // A UDP client repeats a dropped request. A TCP or TLS client would not, so it gets an error.
             let is_stream = matches!(client.id, ClientId::Stream(_));
             return is_stream.then(|| Draft::error(message, ErrorCode::SERVER_ERROR).finish());
         }
@@ -112,12 +114,14 @@ impl State {
         request: &[u8],
         now: Instant,
     ) -> Option<Vec<u8>> {
+        // The type of a Binding request (1), the length 0, and a transaction id of 16 bytes.
         let id = request
             .strip_prefix(b"\x00\x01\x00\x00")
             .filter(|id| id.len() == 16)?;
         let mapped = MappedSocketAddr::new(client.address)
             .to_raw(MAPPED_ADDRESS)
             .to_bytes();
+        // The type of a Binding response (0x0101), the length, the transaction id, and the client's address.
         let response = || [&[0x01, 0x01, 0x00, mapped.len() as u8], id, &mapped].concat();
         self.replies.take(client, now).then(response)
     }
@@ -199,6 +203,7 @@ impl State {
             request.message.transaction_id(),
         );
         match self.allocations.get(&client.id) {
+            // A retransmitted request gets a success response again.
             Some(existing) if existing.created_by == id => {}
             Some(_) => return Err(ErrorCode::ALLOCATION_MISMATCH),
             None => {
@@ -221,6 +226,7 @@ impl State {
         if !message.has_attribute(AdditionalAddressFamily::TYPE) {
             return Ok(response);
         }
+        // The client asked for an IPv6 address as well. It gets only the IPv4 one, with an error for the other.
         let unsupported = error_code(ErrorCode::ADDRESS_FAMILY_NOT_SUPPORTED);
         Ok(response.with(&AddressErrorCode::new(AddressFamily::IPV6, unsupported)))
     }
@@ -236,6 +242,7 @@ impl State {
             return Err(ErrorCode::BAD_REQUEST);
         }
         let even_port = optional::<EvenPort>(message)?;
+        // `requested` is the R bit, which asks to reserve the next port too. Reservations are not supported.
         let reserves = even_port.as_ref().is_some_and(EvenPort::requested);
         if reserves || message.has_attribute(ReservationToken::TYPE) {
             return Err(ErrorCode::INSUFFICIENT_CAPACITY);
@@ -312,6 +319,8 @@ impl State {
             if peers.len() == PEERS_MAX {
                 return Err(ErrorCode::INSUFFICIENT_CAPACITY);
             }
+            // The relay's own address is always allowed, so that two of its clients can call each other. Forwarding then admits
+            // only the ports of allocations there.
             if peer.ip() != own.ip() && !(self.settings.allows_peer)(peer.ip()) {
                 self.counts.refuse(Refusal::Peer);
                 return Err(ErrorCode::FORBIDDEN);

@@ -22,6 +22,7 @@ const CONNECTIONS_PER_NETWORK: usize = 256;
 /// Datagrams that wait for a slow connection. Later ones are dropped.
 const QUEUE_DATAGRAMS: usize = 128;
 
+/// Counts the open TCP and TLS connections. Their total has the same limit as allocations, since each can hold only one.
 #[derive(Default)]
 pub(crate) struct OpenStreams {
     total: usize,
@@ -65,6 +66,7 @@ impl Drop for StreamPermit {
         state.remove(self.id);
         let (open, network) = (&mut state.streams, network(self.address.ip()));
         open.total -= 1;
+        // A network's entry is removed with its last connection.
         if let Some(count @ 2..) = open.by_network.remove(&network) {
             open.by_network.insert(network, count - 1);
         }
@@ -111,7 +113,8 @@ impl StreamPermit {
                 };
                 timeout(IDLE_TIMEOUT, write).await??;
             }
-            // One read can hold hundreds of messages, so Tokio's own budget would let a flood delay all calls.
+            // Yield after a large read. Tokio yields only after many reads, and each can hold hundreds of messages, so a flood
+            // would delay all calls.
             if length >= MESSAGE_BYTES_MAX {
                 tokio::task::yield_now().await;
             }
@@ -138,6 +141,7 @@ impl StreamPermit {
 fn message_length([first, _, high, low]: [u8; 4]) -> io::Result<usize> {
     let invalid = |what| Err(io::Error::new(io::ErrorKind::InvalidData, what));
     let content = usize::from(u16::from_be_bytes([high, low]));
+    // The first byte distinguishes STUN from channel data (RFC 7983 §7), here with the channel numbers of RFC 5766.
     let length = match first {
         0x00..=0x03 => MessageHeader::LENGTH + content,
         0x40..=0x7f => CHANNEL_HEADER_BYTES + content.next_multiple_of(4),

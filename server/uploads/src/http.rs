@@ -1,6 +1,6 @@
 //! XEP-0363 §7: receives files by PUT and serves them by GET, at URLs that cannot be guessed.
 //!
-//! Files in a bucket do not pass through these handlers: a GET is redirected to the bucket.
+//! Files in an S3 bucket do not pass through these handlers: clients upload to the bucket, and a GET is redirected to it.
 
 use std::cmp::Ordering;
 use std::io;
@@ -311,6 +311,7 @@ async fn serve_file(
 ) -> Result<Response, Refusal> {
     let mut upload = state.find(id).await?;
     let store = state.store()?;
+    // The bucket does not report uploads, so the first download checks whether the file has arrived.
     if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
         run_to_completion(finalise(state.clone(), id.to_owned())).await?;
@@ -366,10 +367,12 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
     let id = upload.id.as_str();
     let etag = etag(upload);
     let header_text = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    // `ends_with` also accepts a weak tag, which starts with `W/`.
     let matches_etag =
         |tags: &str| tags == "*" || tags.split(',').any(|tag| tag.trim().ends_with(&etag));
     let range = header_text(header::RANGE)
         .filter(|_| header_text(header::IF_RANGE).is_none_or(matches_etag));
+    // `Ok(None)` is the whole file, `Ok(Some)` a part of it, and `Err` the status of a response without content.
     let wanted = match range {
         _ if header_text(header::IF_NONE_MATCH).is_some_and(matches_etag) => {
             Err(StatusCode::NOT_MODIFIED)

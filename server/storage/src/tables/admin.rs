@@ -11,6 +11,7 @@ use crate::owners::OfHost::{ByCode, Column, Nothing, Stays};
 use crate::owners::Rows::Address;
 use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
 
+/// `id` is the hash of the token's secret. An empty `hosts` means all hosts.
 pub(super) const API_TOKEN: Table = Table {
     name: "api_token",
     key: 1,
@@ -28,6 +29,7 @@ pub(super) const API_TOKEN: Table = Table {
     ],
 };
 
+/// Console sessions that were logged out before their expiry.
 pub(super) const CONSOLE_LOGOUT: Table = Table {
     name: "console_logout",
     key: 1,
@@ -57,6 +59,8 @@ pub(super) const AUDIT_ENTRY: Table = Table {
     ],
 };
 
+/// HTTP API requests with an `Idempotency-Key`. `caller` is the id of an API token, `id` and `request` are keyed hashes, and
+/// `response` is encrypted.
 pub(super) const IDEMPOTENCY_KEY: Table = Table {
     name: "idempotency_key",
     key: 2,
@@ -72,6 +76,8 @@ pub(super) const IDEMPOTENCY_KEY: Table = Table {
     ],
 };
 
+/// `consent` has the bits 1 (may be forwarded to the origin) and 2 (to third parties). A `received` report is from a remote
+/// server, and has the messages that came with it in `evidence`.
 pub(super) const ABUSE_REPORT: Table = Table {
     name: "abuse_report",
     key: 1,
@@ -98,6 +104,7 @@ pub(super) const ABUSE_REPORT: Table = Table {
     ],
 };
 
+/// Transfers through the SOCKS5 proxy. `bytes` were relayed, and `charged` bytes are reserved from the quotas.
 pub(super) const TRANSFER: Table = Table {
     name: "transfer",
     key: 1,
@@ -118,6 +125,7 @@ pub(super) const TRANSFER: Table = Table {
     ],
 };
 
+/// Monthly quota counters. `name` is an account's JID, a host, or empty for the whole server.
 pub(super) const TRANSFER_USAGE: Table = Table {
     name: "transfer_usage",
     key: 2,
@@ -133,6 +141,7 @@ pub(super) const TRANSFER_USAGE: Table = Table {
     ],
 };
 
+/// Events that wait for a webhook. `subject` is the address whose events must stay in order.
 pub(super) const HOOK_EVENT: Table = Table {
     name: "hook_event",
     key: 1,
@@ -150,6 +159,7 @@ pub(super) const HOOK_EVENT: Table = Table {
     ],
 };
 
+/// Each member's metrics, for charts. `step` is the resolution in seconds, and `seconds` the duration that a row covers.
 pub(super) const METRIC_HISTORY: Table = Table {
     name: "metric_history",
     key: 3,

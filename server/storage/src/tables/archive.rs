@@ -3,6 +3,8 @@
 //! When an account is removed, its rows are deleted by the feature itself (`Removed`), by a generated statement (`Deleted`), or
 //! by one that runs in steps afterwards (`Swept`). `Kept` rows outlast even an erasure, for the given reason. `WithOwner` means
 //! that a host's rows are deleted with its accounts and rooms.
+//!
+//! An `owner` is the account or room that has an archive, and a position (`pos`) numbers the rows in that archive.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
@@ -12,6 +14,7 @@ use crate::owners::OfHost::{Stays, WithOwner};
 use crate::owners::Rows::{Address, Id, Where};
 use crate::owners::{BOOKKEEPING, OF_OTHERS, WAITING};
 
+/// The position at which an owner's history from another server continues.
 pub(super) const IMPORTED_OWNER: Table = Table {
     name: "imported_owner",
     key: 1,
@@ -21,6 +24,7 @@ pub(super) const IMPORTED_OWNER: Table = Table {
     columns: &[("owner", Integer), ("next_pos", Integer)],
 };
 
+/// The ids that imported messages had on the old server.
 pub(super) const IMPORTED_ID: Table = Table {
     name: "imported_id",
     key: 2,
@@ -30,6 +34,7 @@ pub(super) const IMPORTED_ID: Table = Table {
     columns: &[("owner", Integer), ("id", Text), ("pos", Integer)],
 };
 
+/// A digest of each other imported value, and the last run of the import (`pass`) that found it.
 pub(super) const IMPORTED_MARK: Table = Table {
     name: "imported_mark",
     key: 2,
@@ -44,6 +49,8 @@ pub(super) const IMPORTED_MARK: Table = Table {
     ],
 };
 
+/// `pos_floor` keeps the positions of deleted rows from being reused. `acked_up_to` is the watermark, and `acked_above` has the
+/// acknowledged ranges above it.
 pub(super) const OWNER: Table = Table {
     name: "archive_owner",
     key: 1,
@@ -58,6 +65,7 @@ pub(super) const OWNER: Table = Table {
     ],
 };
 
+/// A stanza that rows of `archive` share. `owners` counts these rows.
 pub(super) const MESSAGE: Table = Table {
     name: "message",
     key: 1,
@@ -70,6 +78,9 @@ pub(super) const MESSAGE: Table = Table {
     columns: &[("id", Integer), ("owners", Integer), ("bytes", Bytes)],
 };
 
+/// A row refers to a shared `message`, or has its stanza in `own_bytes`. `unpacked_size` and `words` belong to PostgreSQL's
+/// compact rows, whose `own_bytes` are packed. The bits of `flags` include 1 (visible to queries), 2 (a delivery debt) and 4
+/// (sent by the owner). `peer` is the other party's bare JID.
 pub(super) const ARCHIVE: Table = Table {
     name: "archive",
     key: 2,
@@ -91,6 +102,7 @@ pub(super) const ARCHIVE: Table = Table {
     ],
 };
 
+/// The search index of compact rows: hashes of the words in an owner's rows above `after_pos`, up to `last_pos`.
 pub(super) const WORDS: Table = Table {
     name: "archive_words",
     key: 2,
@@ -105,6 +117,7 @@ pub(super) const WORDS: Table = Table {
     ],
 };
 
+/// The searchable words of a shared message.
 pub(super) const TEXT: Table = Table {
     name: "message_text",
     key: 1,
@@ -117,6 +130,7 @@ pub(super) const TEXT: Table = Table {
     columns: &[("message", Integer), ("content", Text)],
 };
 
+/// Short records of sent messages, by which a resend is recognised if the sender has no archive.
 pub(super) const RESEND_KEY: Table = Table {
     name: "resend_key",
     key: 3,
@@ -126,6 +140,7 @@ pub(super) const RESEND_KEY: Table = Table {
     columns: &[("account", Integer), ("at", Integer), ("key", Bytes)],
 };
 
+/// Messages from the local `host` to `domain`. A row does not name its sender's account, so `account` selects the whole host.
 pub(super) const OUTBOX: Table = Table {
     name: "outbox",
     key: 1,

@@ -30,6 +30,7 @@ pub const TABLES: &[Table] = &[
         export: No(NOT_PERSONAL),
         columns: &[("key", Text), ("value", Bytes)],
     },
+    // Hosts that were added by command. `state` is 0 (served), 1 (removed) or 2 (being erased).
     Table {
         name: "stored_host",
         key: 1,
@@ -55,26 +56,36 @@ pub const TABLES: &[Table] = &[
             ("created_at", Integer),
             ("credentials", Bytes),
             ("roster_version", Integer),
+            // The oldest roster version from which the changes can still be listed.
             ("roster_floor", Integer),
             ("archive_preferences", Text),
             ("blocked_version", Integer),
             ("blocked", Text),
+            // The time and status text of its last activity.
             ("last_at", Integer),
             ("last_status", Text),
+            // Where the account comes from, such as LDAP (0 is local). `subject` is its permanent id there.
             ("source", Integer),
             ("subject", Text),
+            // For the spam limits: it counts as new for a while after this time. NULL for a trusted account.
             ("new_since", Integer),
             ("contact_policy", Text),
             ("last_login", Integer),
+            // When it last exceeded its limit for non-contacts.
             ("limited_at", Integer),
             ("device_passwords", Bytes),
+            // Its encrypted OpenID Connect refresh token.
             ("oidc_grant", Bytes),
             ("privacy_lists", Text),
+            // One bit for each SCRAM hash for which it has no keys.
             ("missing_keys", Integer),
+            // 1 if its source makes it an administrator of its host.
             ("source_admin", Integer),
+            // 1 if no default contact policy applies to it.
             ("policy_exempt", Integer),
         ],
     },
+    // For the spam limits: the non-contacts that an account without full trust has written to.
     Table {
         name: "stranger",
         key: 2,
@@ -90,6 +101,7 @@ pub const TABLES: &[Table] = &[
             ("messages", Integer),
         ],
     },
+    // The erased accounts, encoded without names. An entry `is_due` if its account may still exist, for example after a restore.
     Table {
         name: "erasure",
         key: 1,
@@ -101,6 +113,7 @@ pub const TABLES: &[Table] = &[
     archive::IMPORTED_OWNER,
     archive::IMPORTED_ID,
     archive::IMPORTED_MARK,
+    // Removed accounts whose archives are still being deleted in steps.
     Table {
         name: "removed_account",
         key: 1,
@@ -123,8 +136,10 @@ pub const TABLES: &[Table] = &[
             ("subscription", Integer),
             ("ask", Integer),
             ("approved", Integer),
+            // 1 if the item only records a pre-approval or a pending request, and is not shown to clients.
             ("hidden", Integer),
             ("version", Integer),
+            // The shared groups that created this contact, and the item's earlier state.
             ("shared", Text),
         ],
     },
@@ -157,6 +172,7 @@ pub const TABLES: &[Table] = &[
             ("account", Integer),
         ],
     },
+    // The members of the group `viewer` see the group `name`. An empty `viewer` stands for all accounts of the host.
     Table {
         name: "group_viewer",
         key: 3,
@@ -186,10 +202,14 @@ pub const TABLES: &[Table] = &[
             ("phone", Text),
             ("photo", Bytes),
             ("words", Text),
+            // Identifies the name and photo that were last published by PEP.
             ("published", Text),
+            // The same for assigned names that look alike, and empty for a name that its user chose.
             ("name_key", Text),
         ],
     },
+    // `changed` counts the changes of an account's shared groups, and `applied` is the last one that its roster and rooms
+    // reflect. `rooms` has the affiliations and bookmarks that the groups gave it.
     Table {
         name: "group_account",
         key: 1,
@@ -203,6 +223,7 @@ pub const TABLES: &[Table] = &[
             ("rooms", Text),
         ],
     },
+    // For the user search: `words` are searched, and `card` has the values to show.
     Table {
         name: "search_entry",
         key: 1,
@@ -224,6 +245,7 @@ pub const TABLES: &[Table] = &[
         export: No(BOOKKEEPING),
         columns: &[("account", Integer), ("jid", Text), ("version", Integer)],
     },
+    // Presence subscription requests that the account has not answered.
     Table {
         name: "pending_request",
         key: 2,
@@ -240,6 +262,8 @@ pub const TABLES: &[Table] = &[
     admin::API_TOKEN,
     admin::CONSOLE_LOGOUT,
     admin::AUDIT_ENTRY,
+    // Invitations and password reset links. `id` is a hash of the token. `account` is the inviter, or the account whose password
+    // may be reset. `contact` has used the invitation, but is not the inviter's contact yet.
     Table {
         name: "invitation",
         key: 1,
@@ -332,6 +356,8 @@ pub const TABLES: &[Table] = &[
             ("resource", Text),
             ("first_seen", Integer),
             ("last_seen", Integer),
+            // Identifies the password under which its login tokens were issued. The newest and the previous token expire at the
+            // times below.
             ("keys_fingerprint", Integer),
             ("token_expiry", Integer),
             ("previous_expiry", Integer),
@@ -348,6 +374,7 @@ pub const TABLES: &[Table] = &[
         export: No(NOT_PERSONAL),
         columns: &[("id", Text), ("expires_at", Integer)],
     },
+    // `request` is the client's `<enable/>` element, and `refusals` counts the notifications in a row that were refused.
     Table {
         name: "push_registration",
         key: 2,
@@ -363,6 +390,7 @@ pub const TABLES: &[Table] = &[
             ("refusals", Integer),
         ],
     },
+    // Devices that may still need a push notification.
     Table {
         name: "push_due",
         key: 2,
@@ -378,6 +406,8 @@ pub const TABLES: &[Table] = &[
     },
     admin::HOOK_EVENT,
     admin::METRIC_HISTORY,
+    // Sessions that users of remote servers see as available. A row outlives its account, because these users must still get the
+    // unavailable presence. `bare` is the account's JID, and `directed` lists the recipients of directed presence.
     Table {
         name: "session_record",
         key: 2,

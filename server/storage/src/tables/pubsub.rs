@@ -11,10 +11,12 @@ use crate::owners::OfHost::{Matching, WithOwner};
 use crate::owners::Rows::{Address, Where};
 use crate::owners::{BOOKKEEPING, NOT_PERSONAL, OF_OTHERS, WAITING};
 
-/// The rows of a host's deleted nodes. The service of such a node has the node's number appended.
+/// The rows of the deleted nodes of a host's pubsub service. Deleting a node changes its `service`, for example from
+/// `pubsub.example.org` to `pubsub.example.org/ID`. A service with an `@` is an account's PEP service, and is left out.
 const OF_DELETED_NODES: &str = "node IN (SELECT g.node FROM pubsub_gone g JOIN pubsub_node n ON n.id = g.node
     WHERE {find}(service, '@') = 0 AND substr(service, {find}(service, '.') + 1) = {host} || '/' || n.id)";
 
+/// `item_seq` is the counter that gives the node's items and events their `seq`.
 pub(super) const NODE: Table = Table {
     name: "pubsub_node",
     key: 1,
@@ -32,6 +34,7 @@ pub(super) const NODE: Table = Table {
     ],
 };
 
+/// The collection node that a node belongs to.
 pub(super) const CHILD: Table = Table {
     name: "pubsub_child",
     key: 1,
@@ -41,6 +44,7 @@ pub(super) const CHILD: Table = Table {
     columns: &[("node", Integer), ("collection", Integer)],
 };
 
+/// The creator of a node, in a service whose nodes have different owners.
 pub(super) const MAKER: Table = Table {
     name: "pubsub_maker",
     key: 1,
@@ -71,6 +75,7 @@ pub(super) const ITEM: Table = Table {
     ],
 };
 
+/// `since` is the node's `item_seq` at the time of subscribing. The subscriber gets only later events.
 pub(super) const SUBSCRIPTION: Table = Table {
     name: "pubsub_subscription",
     key: 3,
@@ -102,6 +107,7 @@ pub(super) const AFFILIATION: Table = Table {
     ],
 };
 
+/// Notifications that wait to be sent to a node's subscribers. `told` records how far sending has got.
 pub(super) const EVENT: Table = Table {
     name: "pubsub_event",
     key: 2,
@@ -119,6 +125,7 @@ pub(super) const EVENT: Table = Table {
     ],
 };
 
+/// Deleted nodes. Their rows are removed in steps, once their events have been sent.
 pub(super) const GONE: Table = Table {
     name: "pubsub_gone",
     key: 1,
@@ -128,6 +135,7 @@ pub(super) const GONE: Table = Table {
     columns: &[("node", Integer)],
 };
 
+/// Nodes whose items expire after `seconds`, according to this `version` of the node's configuration.
 pub(super) const EXPIRY: Table = Table {
     name: "pubsub_expiry",
     key: 1,

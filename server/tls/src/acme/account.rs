@@ -91,6 +91,8 @@ impl Identity {
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pkcs8());
         let key =
             key.map_err(|error| Refusal::other(format!("invalid ACME account key: {error}")))?;
+        // The public key is an uncompressed point: the byte 4, and two coordinates of 32 bytes. The CA needs it as a JSON Web
+        // Key.
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
         let public = json!({
             "crv": "P-256", "kty": "EC", "x": BASE64_URL.encode(x), "y": BASE64_URL.encode(y),
@@ -131,7 +133,8 @@ impl Identity {
     }
 }
 
-/// RFC 8555 §7.3.4: the external account binding.
+/// RFC 8555 §7.3.4: the external account binding. It ties the ACME account to a customer account at the CA, by signing the
+/// `public` key with the secret that the CA gave the operator.
 fn binding(id: &str, secret: &Secret, url: &str, public: &Value) -> Result<Value, Refusal> {
     let text = secret.reveal().trim().trim_end_matches('=');
     let key = BASE64_URL

@@ -84,6 +84,7 @@ impl Http {
                 Refusal::other(format!("acme.ca_file, {path}: {why}"))
             })?,
         };
+        // `false` forbids `http:` URLs.
         let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::other)?;
         let https = Arc::new(https);
         let retry_after = Arc::default();
@@ -136,6 +137,7 @@ impl Http {
             };
         };
         let names = problem.subproblems.iter().filter_map(|sub| {
+            // `authorized` only makes the identifier printable. `false` means without a wildcard prefix.
             let name = sub.identifier.as_ref()?.authorized(false).to_string();
             Some((name, sub.detail.clone().unwrap_or_default()))
         });

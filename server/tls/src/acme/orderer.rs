@@ -58,7 +58,7 @@ pub fn run(vault: Vault, mut config: ConfigWatch) -> BoxFuture<'static, ()> {
             if config.changed().await.is_err() {
                 return;
             }
-            // A task only ends by itself if it has panicked. The next iteration restarts it.
+            // A task only ends by itself if it has panicked. It is restarted after the next change of the configuration.
             while tasks.try_join_next().is_some() {}
         }
     })
@@ -255,8 +255,8 @@ impl HostOrderer {
                 if replaced.is_none() || is_busy {
                     return Err(refusal.into());
                 }
-                // Submit the order again without naming the old certificate. That certificate is already replaced or from another
-                // CA, or this CA does not support replacement.
+                // The next step submits the order again without naming the old certificate. That certificate may already be
+                // replaced or be from another CA, or this CA may not support replacement.
                 tracing::debug!(
                     host = self.name,
                     "orders without naming the old certificate: {refusal}"
@@ -403,6 +403,7 @@ impl HostOrderer {
         stored: &mut HostRecord,
     ) -> Result<(), records::Error> {
         let now = seconds(clock::now());
+        // Drop the session, so that the next attempt opens the account again.
         let session = self.session.take();
         let order = stored.record.order.as_ref();
         let ordered = order.map_or(&[][..], |order| &order.names);
@@ -418,6 +419,7 @@ impl HostOrderer {
         }
         let record = &mut stored.record;
         match kind.as_deref() {
+            // Without a problem document or a `Retry-After`, the CA counts as unreachable. The order is kept.
             None if retry_after.is_none() => record.back_off_unreachable(what, now),
             kind => {
                 // The account or the order may be gone, for example because the CA was reset.

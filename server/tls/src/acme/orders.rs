@@ -81,7 +81,7 @@ pub struct Order {
     /// The new certificate's private key, as PEM.
     pub key: String,
     pub began: u64,
-    /// Whether the CA is told which certificate it replaces.
+    /// Whether the CA is told which certificate it replaces (RFC 9773 §5).
     pub replaces: bool,
     /// The order's URL at the CA, once the order has been submitted.
     pub url: Option<String>,
@@ -283,6 +283,7 @@ impl Record {
         if newest.is_some_and(|newest| newest.asked_at.is_over(now)) {
             return Step::FetchRenewalInfo;
         }
+        // Sleep until the backoff of a needed name ends, the renewal is due, or renewal information is to be requested again.
         let missing = wanted.iter().filter(|name| is_renewal_due || lacks(name));
         let retries = missing.filter_map(|name| Some(self.unproven.get(name)?.pause.end()));
         let renewal = newest.filter(|_| !is_renewal_due);
@@ -401,6 +402,8 @@ impl Order {
             }
             OrderStatus::Processing => OrderAction::Wait,
             OrderStatus::Pending => {
+                // Store the responses first, and then report them as ready. Give up only after all validations have finished, so
+                // that every failed name is known.
                 let open: Vec<_> = open.collect();
                 let failed: Vec<_> = failed.collect();
                 if open
@@ -413,7 +416,6 @@ impl Order {
                 } else if open.iter().any(|(_, is_ready)| !is_ready) {
                     OrderAction::ReportReady
                 } else if open.is_empty() && !failed.is_empty() {
-                    // All validations have finished.
                     OrderAction::GiveUp(failed, String::new())
                 } else {
                     OrderAction::Wait

@@ -64,6 +64,7 @@ pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
         key,
         ends,
         renewed_at: Window::from_lifetime(begins, ends).moment(None, random()),
+        // No pause, so that renewal information is requested at once.
         asked_at: Pause {
             began: now,
             seconds: 0,
@@ -79,7 +80,8 @@ fn challenge(proof: Proof) -> ChallengeType {
     }
 }
 
-/// The status of the order, and of each name if that still matters.
+/// The status of the order, and of each name if the order is pending or invalid. `ready_tokens` identifies the challenges that
+/// this process has reported as ready, which the CA may still list as pending.
 pub async fn ca_state(
     order: &mut instant_acme::Order,
     proof: Proof,
@@ -140,7 +142,7 @@ fn validation<'a>(
     }
 }
 
-/// Reports the challenges as ready for validation.
+/// Reports the pending challenges as ready for validation. If one report fails, the others are still sent.
 pub async fn report_ready(
     order: &mut instant_acme::Order,
     proof: Proof,

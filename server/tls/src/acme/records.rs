@@ -110,7 +110,8 @@ impl Vault {
 /// The records of a single server, in its database.
 pub struct Rows {
     storage: Arc<dyn Storage>,
-    /// A cache of the records and their versions.
+    /// The records that have been read or written; `None` for an absent one. Versions exist only here and start at 1 in each
+    /// process, because no other process writes the records.
     cache: Mutex<HashMap<String, Option<Versioned>>>,
     changes: watch::Sender<()>,
 }
@@ -141,6 +142,7 @@ impl Rows {
     }
 }
 
+/// A record's key in the table `meta`.
 fn row(key: &str) -> String {
     format!("acme/{key}")
 }

@@ -28,7 +28,9 @@ use super::{ALPN_SERVER, TLS13_ONLY};
 
 /// The rustls configurations that present one certificate to remote servers.
 pub struct ServerConfigs {
+    /// For inbound connections with STARTTLS.
     pub starttls: Arc<ServerConfig>,
+    /// For inbound connections with direct TLS, which use ALPN.
     pub direct: Arc<ServerConfig>,
     /// For outbound connections.
     pub connecting: Arc<ClientConfig>,
@@ -75,7 +77,8 @@ impl ServerConfigs {
 struct AnyCertificate(WebPkiSupportedAlgorithms);
 
 /// rustls reads the key from a certificate only if that is well-formed by today's rules. From others, such as those of X.509
-/// version 1, the key is extracted here. They fail path validation later, so they are accepted only if a rule waives it.
+/// version 1, the key is extracted here. They fail path validation later, so such a server is accepted only if its certificate is
+/// in `federation.ca_file`, or if it can use dialback without a trusted certificate.
 impl AnyCertificate {
     fn verify_tls12(
         &self,
