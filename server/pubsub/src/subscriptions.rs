@@ -160,7 +160,7 @@ impl Options {
     }
 }
 
-/// `<subscription/>` in either namespace.
+/// A `<subscription/>` element. In an owner's list it has no `node`, because the enclosing element names the node.
 pub(crate) fn entry(namespace: &'static str, subscription: &PubsubRelation) -> Element {
     let subid = Some(subscription.subid.as_str()).filter(|id| !id.is_empty());
     let node = (namespace != ns::PUBSUB_OWNER).then_some(subscription.node.as_str());
@@ -319,6 +319,8 @@ impl Engine {
         let (node, rights) = self.node(call, name).await?;
         let state = rights.may_subscribe(&node.config)?;
         let mut rows = self.subscriptions_at(call, name, &jid).await?;
+        // A JID has only one subscription to a PEP node, which the form changes. On a standalone service, the form describes
+        // a subscription of its own, so it is applied to the defaults.
         let allows_several = call.authority.is_standalone();
         let existing = rows.first().filter(|_| form.is_none() || !allows_several);
         let mut options = existing.map_or(Options::default(), Options::of);
@@ -328,6 +330,7 @@ impl Engine {
         if allows_several && rows.iter().any(|row| Options::of(row).overlaps(&options)) {
             return Err(Problem::SubscribedAlready);
         }
+        // Keep the rows of the subscription that this request repeats or changes. The first of them becomes `old`.
         rows.retain(|row| !allows_several || Options::of(row) == options);
         let old = (!rows.is_empty()).then(|| rows.remove(0));
         // Duplicate rows can be removed, because the answer tells the client which subscription id remains.
@@ -339,6 +342,7 @@ impl Engine {
             },
             ..relation(name, jid.as_str(), state.as_str())
         });
+        // A change of state, for example from pending to subscribed, is announced like a new subscription.
         let is_new = old
             .as_ref()
             .is_none_or(|old| old.state != subscription.state);
@@ -347,6 +351,7 @@ impl Engine {
             Some(old) if old == subscription => {}
             Some(old) => {
                 let service = call.service.as_str();
+                // The row is written only if its state is still the one that was read.
                 let changed =
                     self.storage
                         .pubsub_resubscribe(service, node.id, &subscription, &old.state);
@@ -484,7 +489,7 @@ impl Engine {
         Ok(Answer::default())
     }
 
-    /// §6.4: returns the default subscription options.
+    /// §6.4: returns the default subscription options, without the fields that only collections have.
     pub(crate) fn default_options(&self) -> Answer {
         let form = form::subscription_options(&Options::default(), false);
         let default = Element::new("default", ns::PUBSUB).with_child(form);

@@ -78,7 +78,7 @@ pub struct Reader<T> {
     buffered: BytesMut,
     /// The parsing context from the peer's stream header.
     context: StreamContext,
-    /// Bytes read so far.
+    /// Bytes read since the owner last reset this count, which it does to charge them to the rate limit.
     pub bytes: u64,
     /// Whether a stanza that exceeds a limit is skipped instead of ending the stream. Set once the peer is authenticated.
     pub skips_oversized: bool,
@@ -159,7 +159,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         }
     }
 
-    /// Returns the next element if it is already in the buffer.
+    /// Returns the next element if it is already in the buffer. A stanza that is being skipped is discarded as it arrives, over
+    /// several calls if necessary. Once its end is found, it is returned without its children, as `Oversized`.
     pub fn buffered(&mut self) -> Result<Option<Relayed>, StreamEnd> {
         let limits = *self.framer.limits();
         let mut discard = match self.discard.take() {
@@ -175,11 +176,13 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
             self.discard = Some(discard);
             return Ok(None);
         };
+        // The old framer may have stopped inside the skipped stanza. The new one starts between two stanzas.
         self.framer = Framer::within(limits);
         let limit = discard.limit();
         Ok(Some(Relayed::Oversized(Oversized { head, limit })))
     }
 
+    /// Whether only the stanza is dropped after this error. `error.limit` is set if the error is about an exceeded limit.
     fn skips(&self, error: &StreamError) -> bool {
         self.skips_oversized && error.limit.is_some()
     }
@@ -316,7 +319,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     }
 }
 
-/// Both halves of a connection.
+/// Both halves of a connection. It is unrelated to the channels between cluster members.
 pub struct Channel<T> {
     /// The receiving half.
     pub reader: Reader<T>,

@@ -39,7 +39,7 @@ struct State {
     outcome: Option<Outcome>,
     /// Why the last attempt failed.
     failure: Option<String>,
-    /// Whether messages that are still in the outbox are being returned to their senders.
+    /// Set while `give_up` returns stanzas to their senders. They have left the queue, but may still be in the outbox.
     is_bouncing: bool,
 }
 
@@ -80,6 +80,7 @@ impl Pair {
     /// If the queue is full or closed.
     pub fn push(&self, outbound: Outbound, limits: QueueLimits) -> Result<(), Refused> {
         self.queue.push(outbound, limits)?;
+        // The pair's task is needed only to open a stream, or to load messages that are only in the outbox.
         if !self.wake_stream() || self.queue.has_stored() {
             self.wake.notify_one();
         }
@@ -133,12 +134,12 @@ impl Pair {
         self.wake.notify_one();
     }
 
-    /// Whether a stream sends for it.
+    /// Whether a stream sends for this pair.
     pub fn has_stream(&self) -> bool {
         !self.state.lock().streams.is_empty()
     }
 
-    /// Its streams.
+    /// The streams that can send for this pair, starting with the one that does.
     pub fn streams(&self) -> Vec<Arc<StreamHandle>> {
         let state = self.state.lock();
         state
@@ -162,7 +163,8 @@ impl Pair {
         self.queue.depth().1.filter(|_| is_first_attempt)
     }
 
-    /// Whether waiting is pointless, because everything is confirmed or the remote server is unreachable.
+    /// Whether there is no point in waiting for the queue to empty, because everything is confirmed or the remote server is
+    /// unreachable.
     pub fn is_drained_or_unreachable(&self) -> bool {
         let state = self.state.lock();
         let is_unreachable = state.streams.is_empty() && state.failure.is_some();
@@ -196,6 +198,7 @@ impl Pair {
                         continue;
                     }
                     Some(Outcome::Stalled(failure)) => {
+                        // `Refusal` is a stream error from the remote server, which a stanza may have provoked.
                         breaks += u32::from(failure.cause == Cause::Refusal);
                         failure
                     }
@@ -213,6 +216,7 @@ impl Pair {
                         None => continue,
                     },
                 };
+                // If another stream has taken over, nothing is bounced and there is no pause.
                 if self.has_stream() {
                     continue;
                 }
@@ -300,8 +304,8 @@ impl Pair {
         }
     }
 
-    /// Backs off with jitter, so that a recovering server is not flooded. The pause is shortened if a user is waiting for an
-    /// answer.
+    /// Backs off with jitter, so that a recovering server is not flooded. If a stanza that gets only one attempt is queued, a
+    /// user is probably waiting for an answer, so the pause lasts at most `federation.pause_seconds`.
     async fn pause(&self, shared: &Shared, failures: u32) {
         let settings = shared.config.borrow().clone();
         let settings = &settings.federation;

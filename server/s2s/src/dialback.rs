@@ -37,6 +37,7 @@ impl Stream {
             self.channel.writer.send(serialise(&answer).as_bytes());
             return Ok(());
         }
+        // What the federation rules require of this pair of domains, or `None` if they forbid it.
         let terms = self.peer.terms(
             &self.shared,
             request.from.as_str(),
@@ -47,7 +48,9 @@ impl Stream {
             return Err(too_many());
         }
         let certified = terms.is_some() && self.peer.is_certified(&self.shared, &request.from)?;
-        // If we opened the stream, the peer chose its id and could replay a key that was generated for another stream.
+        // Without a certificate for the domain, the key alone must authenticate it. That is refused if the rules require a
+        // certificate, or if this server opened the stream, in which case `login` is `None`. The peer has then chosen the
+        // stream id, and could replay a key that was generated for another stream.
         let accepts_dialback =
             |terms: &Terms| self.login.is_some() && terms.proof != ServerProof::Certificate;
         let allowed = terms.filter(|terms| certified || accepts_dialback(terms));
@@ -61,7 +64,7 @@ impl Stream {
     /// §2.2.1: sends the result of a key check to the remote server.
     ///
     /// # Errors
-    /// Closes the stream if the key for its only domain is invalid.
+    /// Closes the stream if the key is invalid, no domain is authenticated on the stream, and no other key is being checked.
     pub(crate) fn on_checked(
         &mut self,
         Checked { answer, result }: Checked,

@@ -39,7 +39,7 @@ pub struct Accepted {
     pub socket: Box<dyn Bytes>,
     /// The remote address.
     pub peer: SocketAddr,
-    /// The listener's permit, if this member accepted the connection.
+    /// Counts the connection against the listener's limits until it is dropped. Set if this member accepted the connection.
     pub permit: Option<ConnectionPermit>,
     /// STARTTLS or direct TLS.
     pub mode: TlsMode,
@@ -53,6 +53,7 @@ pub struct Login {
     claimed: Option<String>,
     /// The local domain that the header addresses.
     to: Option<String>,
+    /// The number of failed SASL attempts.
     failures: u32,
 }
 
@@ -131,7 +132,7 @@ async fn begin(
     Ok(stream)
 }
 
-/// Negotiates direct TLS or STARTTLS.
+/// Negotiates direct TLS or STARTTLS. Returns what the handshake showed about the peer, and the encrypted connection.
 async fn secure(
     shared: &Shared,
     mut socket: Box<dyn Bytes>,
@@ -190,7 +191,8 @@ fn new_id() -> String {
     random::token::<16>(&SystemRandom::new())
 }
 
-/// Reads the peer's header and sends ours. Also returns the addressed local domain, which some servers name only later.
+/// Reads the peer's header and sends ours. Also returns the local domain in its `to`, or `None` if it has no `to`, which some
+/// servers send only later. A `to` that is not served here is refused.
 async fn answer_header<T: AsyncRead + AsyncWrite + Unpin>(
     config: &Config,
     channel: &mut Channel<T>,
@@ -235,6 +237,7 @@ impl Stream {
                 let external = Element::new("mechanism", ns::SASL).with_text("EXTERNAL");
                 offered.push(Element::new("mechanisms", ns::SASL).with_child(external));
             }
+            // XEP-0288: this server can send its own stanzas back on this stream.
             offered.push(Element::new("bidi", ns::BIDI_FEATURE));
         }
         offered.push(dialback::feature());
@@ -274,11 +277,14 @@ impl Stream {
         restarted.unwrap_or_else(|_| Err(StreamCondition::ConnectionTimeout.into()))
     }
 
-    /// The domain pair that an `<auth/>` authenticates, if any.
+    /// The domain pair that an `<auth/>` authenticates, if any. SASL can authenticate only the first domain of a stream, and only
+    /// if the certificate is valid for it and the rules allow the pair. Too many failures close the stream, as does an `<auth/>`
+    /// on a stream that this server opened.
     fn proof_by(&mut self, auth: &Element) -> Result<Option<Proof>, StreamEnd> {
         let is_first = !self.is_authenticated();
         let login = self.login.as_mut();
         let login = login.ok_or(StreamCondition::UnsupportedStanzaType)?;
+        // The authorization identity names the remote domain. If it is empty, the `from` of the stream header does.
         let identity = sasl::decode(&auth.text()).ok().flatten();
         let identity = String::from_utf8(identity.unwrap_or_default()).unwrap_or_default();
         let theirs = match identity.as_str() {

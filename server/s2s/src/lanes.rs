@@ -24,7 +24,7 @@ pub type Handle = dyn Fn(Stanza) -> BoxFuture<'static, ()> + Send + Sync;
 /// The lanes of a stanza: its sender's, and that of the account or room that it concerns.
 type Keys = [Option<BareJid>; 2];
 
-/// A stanza that was handled: its lanes, its number and its cost.
+/// A stanza that was handled: its lanes, its number, and its cost, which is the size that it added to `Lanes::bytes`.
 type Handled = (Keys, u64, usize);
 
 /// The stanzas of one stream that are not handled yet.
@@ -106,8 +106,8 @@ impl Lanes {
         self.mark_handled(self.received);
     }
 
-    /// A stanza that has to wait gets a task of its own. It may hold something that others need, such as a roster, and must not
-    /// keep that while the stream waits for its socket.
+    /// Runs a stanza in a task of its own, so that it makes progress even while the stream is not polling the lanes. It may hold
+    /// something that others need, such as a roster, and must not keep that while the stream waits for its socket.
     fn spawn(&mut self, work: BoxFuture<'static, ()>, handled: Handled) {
         let task = run_to_completion(work).map(move |()| handled);
         self.in_progress.push(Box::pin(task));
@@ -128,7 +128,7 @@ impl Lanes {
         }
     }
 
-    /// A stanza has become the first in one of its lanes.
+    /// Records that a waiting stanza has become the first in one of its lanes, and starts it once it is the first in all.
     fn advance(&mut self, number: u64) {
         if let Entry::Occupied(mut waiting) = self.waiting.entry(number) {
             let (_, _, blocked_lanes) = waiting.get_mut();

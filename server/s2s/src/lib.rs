@@ -133,7 +133,7 @@ struct Shared {
     metrics: Arc<Metrics>,
     finder: Finder,
     pairs: Mutex<Pairs>,
-    /// The streams on which a remote domain is authenticated.
+    /// The streams on which a remote domain is authenticated, by the memory address of their handle.
     streams: Mutex<HashMap<usize, Arc<StreamHandle>, RandomState>>,
     pending_deletes: PendingDeletes,
     /// Bytes that wait for all other servers together.
@@ -186,7 +186,8 @@ impl Federation {
         })
     }
 
-    /// Serves a connection of another server to its end, unless its domain has another home.
+    /// Serves a remote server's connection until it ends. If another member is the home of its domain, returns the connection
+    /// instead, for the caller to forward.
     pub async fn accept(&self, accepted: Accepted) -> Option<StreamToForward> {
         let serving = incoming::serve(self.0.clone(), accepted);
         self.0.tasks.track_future(serving).await
@@ -233,7 +234,8 @@ impl OutboundRoute for Federation {
 }
 
 impl Shared {
-    /// Clears the outbox and refreshes the dialback secret until shutdown.
+    /// Deletes confirmed and bounced messages from the outbox, and refreshes the dialback secret, until shutdown. Only the
+    /// keeper rotates the secret.
     async fn maintain(self: Arc<Self>) {
         let storage = &*self.storage;
         let secrets = (self.secrets).follow(storage, || self.peers.serves(Slot::KEEPER));
@@ -315,7 +317,7 @@ impl Shared {
         streams
     }
 
-    /// Retries at once, because a server that has connected to us is reachable again.
+    /// Ends the pause before a pair's next connection attempt, because a server that has connected to us is reachable again.
     fn retry(&self, theirs: &str, ours: &str) {
         if let Some(pair) = self.pairs.lock().find(ours, theirs) {
             pair.retry();

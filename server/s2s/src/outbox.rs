@@ -24,7 +24,7 @@ const BATCH_DELAY: Duration = Duration::from_millis(500);
 const DELETE_BATCH_MAX: usize = 10_000;
 /// The number of messages that are bounced concurrently, so that they share commits.
 const CONCURRENT_BOUNCES: usize = 64;
-/// The limits of one read.
+/// The most messages, and the most bytes, in one read.
 const PAGE_MESSAGES: u32 = 500;
 const PAGE_BYTES: u64 = 1024 * 1024;
 
@@ -46,6 +46,7 @@ pub async fn read(
     theirs: &str,
     from: i64,
 ) -> Option<Page> {
+    // The storage returns the messages after the given number.
     let reading = storage.outbox_read(ours, theirs, from - 1, PAGE_MESSAGES, PAGE_BYTES);
     let warn = |error: &_| tracing::warn!(%error, "cannot read the outbox, will retry");
     let read = reading.await.inspect_err(warn).ok()?;
@@ -96,6 +97,7 @@ pub async fn bounce(
 pub struct PendingDeletes {
     numbers: Mutex<Vec<i64>>,
     wake: Notify,
+    /// Allows one `write` at a time, because each removes the numbers that it has deleted from the front of `numbers`.
     writes: tokio::sync::Mutex<()>,
 }
 
@@ -126,6 +128,7 @@ impl PendingDeletes {
         let _guard = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
         for batch in numbers.chunks(DELETE_BATCH_MAX) {
+            // The empty list is that of whole ranges to clear. Only single rows are deleted here.
             if let Err(error) = storage.outbox_clear(&[], batch).await {
                 tracing::warn!(%error, "cannot delete delivered messages from the outbox, will retry");
                 return false;

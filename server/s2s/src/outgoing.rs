@@ -38,6 +38,7 @@ struct SecuredStream {
 /// A stream on which stanzas may be sent.
 pub struct Opened {
     secured: SecuredStream,
+    /// Whether the remote server may send stanzas on this stream too (XEP-0288).
     is_bidirectional: bool,
     /// How this server authenticated: `external` or `dialback`.
     pub own_auth: &'static str,
@@ -65,6 +66,7 @@ pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, 
     } = opened.secured;
     let mut stream = Stream::new(shared, channel, peer);
     (stream.id, stream.is_bidirectional) = (id, opened.is_bidirectional);
+    // `proof` says how the remote server was authenticated. On a bidirectional stream, it also admits that server's stanzas.
     stream.count("outgoing", proof.how);
     if opened.is_bidirectional {
         stream.accept_proof(proof.clone());
@@ -158,7 +160,8 @@ async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
     Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server found for {domain}"))))
 }
 
-/// Connects, negotiates TLS, and checks the certificate as `terms` require.
+/// Connects and negotiates TLS. The certificate must be valid for `to`, unless `terms`, the requirements of the federation
+/// rules, allow unproven dialback.
 async fn secure(
     shared: &Shared,
     config: &Config,
@@ -214,6 +217,7 @@ async fn log_in(
     allow_bidi: bool,
 ) -> Result<Opened, Failure> {
     let (channel, proof) = (&mut secured.channel, &secured.proof);
+    // Request a bidirectional stream only if the remote server's authentication also satisfies the rules for incoming stanzas.
     let is_bidirectional = allow_bidi
         && secured.features.has("bidi", ns::BIDI_FEATURE)
         && (secured.peer.allowed(shared, proof, Direction::Incoming)).is_some();
@@ -257,6 +261,7 @@ async fn prove_by_key(
     id: &str,
     Proof { theirs, ours, .. }: &Proof,
 ) -> Result<(), Failure> {
+    // The first secret is the one for new keys. The second is only accepted in verification.
     let [secret, _] = shared.secrets.both();
     let request = Dialback {
         id: None,

@@ -65,13 +65,14 @@ fn cost(stanza: &Stanza) -> usize {
 
 #[derive(Default)]
 struct Inner {
+    /// The unsent stanzas. The consumer holds those that are sent but not confirmed.
     waiting: VecDeque<QueuedStanza>,
-    /// The size of the unsent and unconfirmed stanzas.
+    /// The size and the number of the unsent and unconfirmed stanzas.
     bytes: usize,
     stanzas: usize,
     /// Messages from this sequence number on are only in the outbox.
     stored_from: Option<i64>,
-    /// The last sequence number that was left in the outbox.
+    /// The sequence number of the last message that `push` did not queue, but left only in the outbox.
     stored_last: i64,
     /// The outbox was read up to this number. A message that is pushed with a number up to it has already been loaded.
     read_up_to: i64,
@@ -148,7 +149,7 @@ impl Queue {
         self.space_freed.notify_waiters();
     }
 
-    /// Schedules a read of the outbox, which may hold messages from an earlier run.
+    /// Schedules a read of the outbox from its first sequence number, because it may hold messages from an earlier run.
     pub fn read_outbox(&self) {
         self.inner.lock().stored_from = Some(1);
     }
@@ -189,7 +190,7 @@ impl Queue {
         taken
     }
 
-    /// Whether the next stanza may have broken a connection.
+    /// Whether the next stanza was unconfirmed when a connection to a component broke, and so may have caused that.
     pub fn next_is_suspect(&self) -> bool {
         let inner = self.inner.lock();
         inner.waiting.front().is_some_and(|next| next.breaks > 0)
@@ -272,8 +273,9 @@ impl Queue {
         is_idle
     }
 
-    /// Closes the queue because its domain is moving to another cluster member, which will send the stored messages. Only the
-    /// stanzas up to the last unstored one stay queued.
+    /// Closes the queue because its domain is moving to another cluster member, which will send the messages in the outbox.
+    /// Stanzas that are not stored there stay queued, because only this member has them. So do the messages before them, which
+    /// must not be overtaken.
     pub fn close_for_move(&self) {
         let mut inner = self.inner.lock();
         (inner.closed, inner.stored_from) = (true, None);

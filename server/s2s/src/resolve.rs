@@ -155,10 +155,13 @@ impl Finder {
         let records: Vec<_> = records.collect();
         let has_records = !records.is_empty();
         let targets = in_order(records, random_fraction);
+        // Records without a usable target all have the target ".", which means that the service is not offered. That is final
+        // only if neither lookup failed. Without any record, the domain's own address is used (RFC 6120 §3.2.2).
         match (targets.is_empty(), failed, has_records) {
             (false, ..) => Ok(targets),
             (true, Some(failed), true) => Err(failed),
-            // §3.2.1, step 9. A missing address is not final here: the SRV records may exist.
+            // RFC 6120 §3.2.1, step 9. If the domain has no address, report the failed lookup, which is temporary, because
+            // the SRV records may exist.
             (true, Some(failed), false) => {
                 let found = addresses(&dns, &fallback.host, RESOLUTION_DELAY).await;
                 found.map(|_| vec![fallback]).map_err(|_| failed)
@@ -200,6 +203,7 @@ impl Finder {
         }
     }
 
+    /// Connects to one of these addresses. Those outside the allowed networks are skipped, unless the operator set the address.
     async fn connect_to(
         &self,
         config: &Config,

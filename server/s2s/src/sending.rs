@@ -88,7 +88,8 @@ impl Sending {
         }
     }
 
-    /// Adds a domain pair, unless another cluster member serves the remote domain. `proof` is how this server authenticated.
+    /// Adds a domain pair, unless another cluster member serves the remote domain. `proof` is how this server authenticated, as
+    /// shown to operators: `external`, `dialback`, or `their stream` if the remote server opened the stream.
     pub fn add_pair(&mut self, ours: &str, theirs: &str, proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
         if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
@@ -190,8 +191,8 @@ impl Sending {
         self.awaiting_answer_since.get_or_insert(now);
     }
 
-    /// RFC 6120 §4.6.1: finds out whether the other server is still there. A connection that is gone shows when something is
-    /// written.
+    /// RFC 6120 §4.6.1: checks that the remote server is still there. Requests an acknowledgement if possible, and otherwise
+    /// sends a space, because a write reveals a dead connection.
     pub fn check_liveness(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let has_acks = matches!(self.ack_support, AckSupport::From(_));
         if has_acks && self.ack_request.is_none() && !self.pairs.is_empty() {
@@ -212,7 +213,8 @@ impl Sending {
         let handled = element.attr("h").and_then(|h| h.parse::<u32>().ok());
         let handled = handled.ok_or(StreamCondition::BadFormat)?;
         let before = self.confirmed().max(from);
-        // The 32-bit counter wraps around.
+        // `h` counts from when acknowledgements were enabled, and wraps around at 32 bits. Its distance from the previous count
+        // is the number of newly confirmed stanzas.
         let up_to = before + u64::from(handled.wrapping_sub((before - from) as u32));
         if up_to > self.sent {
             let text = "more stanzas were acknowledged than were sent";
@@ -240,7 +242,7 @@ impl Sending {
             .as_mut()
             .and_then(|request| request.ping.as_mut())
         {
-            // A closed channel counts as an answer.
+            // Any answer counts, even an error or a closed `oneshot` channel.
             Some(ping) => drop((&mut ping.answer).await),
             None => std::future::pending().await,
         }
@@ -278,7 +280,7 @@ impl Sending {
     /// Checks whether the pending answer has timed out.
     ///
     /// # Errors
-    /// The stream counts as broken.
+    /// `connection-timeout` if `<enabled/>` or an acknowledgement is overdue. An unanswered ping is not an error.
     pub fn check_answer_timeout(
         &mut self,
         time_limit: Duration,

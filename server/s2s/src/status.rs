@@ -132,6 +132,7 @@ impl Shared {
         if targets.is_err() {
             return steps;
         }
+        // The stream is not bidirectional, so the answer to the ping also tests the opposite direction.
         let opened = outgoing::connect(self, from, to, false).await;
         let how = opened.as_ref().map(|opened| match opened.own_auth {
             "external" => "the remote server accepted this server's certificate",

@@ -41,7 +41,7 @@ use crate::{Shared, rules};
 const CHECKS_MAX: usize = 16;
 /// How long a closing stream waits for the last acknowledgements, and then again for the peer's closing tag.
 pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the initiator has to enable acknowledgements before stanzas are sent back on its stream.
+/// How long sending on a stream that the peer opened waits for its `<enable/>`, so that the stanzas can be acknowledged.
 const HEAD_START: Duration = Duration::from_millis(500);
 
 /// Why the stream's loop ended.
@@ -73,7 +73,7 @@ pub struct Stream {
     acks_from: Option<u64>,
     /// The handled count at which another `<a/>` is due, because `<r/>` arrived before all stanzas were handled.
     acknowledge_at: Option<u64>,
-    /// No stanza is sent before this time.
+    /// The end of `HEAD_START`, before which no stanza is sent. Cleared early when the peer sends `<enable/>` or a stanza.
     sends_from: Option<Instant>,
     /// When to close the stream, so that the remote server reconnects to the cluster member that now serves its domain.
     close_at: Option<Instant>,
@@ -90,7 +90,6 @@ fn seconds(seconds: u32) -> Duration {
 }
 
 impl Stream {
-    /// Creates a stream on which no domain is authenticated yet.
     pub(crate) fn new(shared: &Arc<Shared>, channel: Channel<Secure>, peer: Peer) -> Stream {
         let handle = Arc::<StreamHandle>::default();
         let now = Instant::now();
@@ -123,7 +122,8 @@ impl Stream {
         !self.handle.incoming_proofs.lock().is_empty()
     }
 
-    /// Accepts stanzas for an authenticated domain pair if the rules allow it. A bidirectional stream also sends for the pair.
+    /// Accepts stanzas for an authenticated domain pair if the rules allow it. The first pair lifts the limits from before login.
+    /// If the remote server opened the stream (`login` is set) and asked for XEP-0288, the stream also sends for the pair.
     pub(crate) fn accept_proof(&mut self, proof: Proof) {
         let Some(terms) = self.peer.allowed(&self.shared, &proof, Direction::Incoming) else {
             return;
@@ -278,7 +278,6 @@ impl Stream {
             .map(|(_, why)| Exit::Closing(why)))
     }
 
-    /// The next deadline.
     fn wake_at(&self) -> Instant {
         let settings = &self.config.federation;
         let time_limit = seconds(settings.answer_seconds);
@@ -352,6 +351,7 @@ impl Stream {
         self.last_used = now;
         self.sends_from = None;
         let lists = &self.shared.ban_lists;
+        // An answer to one of this server's own requests, such as a ping, goes straight to the task that waits for it.
         if self.shared.answers.take(&stanza) {
             self.intake.lanes.count_as_handled();
         } else if rules::allows_stanza(
@@ -484,8 +484,8 @@ impl Stream {
         self.channel.writer.send(element.to_xml().as_bytes());
     }
 
-    /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
-    /// `Broke` reports that the remote server may resend stanzas, and `on_outage` that presence may have been lost.
+    /// Closes the stream. Reports `Broke` if the remote server may resend stanzas, and `on_outage` if presence may be lost.
+    /// The end counts as a failed delivery attempt only if this server opened the stream, and did not choose to close it.
     async fn end(&mut self, exit: Exit) {
         let was_confirmed = self.sending.is_all_confirmed();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
@@ -500,7 +500,8 @@ impl Stream {
         self.intake.handle_all().await;
         self.acknowledge();
         let acknowledged = self.intake.lanes.handled();
-        // Some servers close a stream in the same way at shutdown as when it is idle. ejabberd sends an error if it is idle.
+        // Closing an idle stream loses nothing. Some servers close the same way at shutdown, so assume that a plain close was
+        // for idleness only after 90% of our own idle timeout. ejabberd closes an idle stream with `connection-timeout`.
         let is_idle =
             self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
         let may_have_missed = !was_confirmed
@@ -511,7 +512,7 @@ impl Stream {
             };
         let (pending_deletes, storage) = (&self.shared.pending_deletes, &*self.shared.storage);
         let is_clean = match exit {
-            // A clean close promises that nothing is resent, even by the next reader of the outbox.
+            // A clean close promises that nothing is resent, so send an error unless all is confirmed and out of the outbox.
             Exit::Closing(None)
                 if !(was_confirmed
                     && (domains.is_empty() || pending_deletes.write(storage).await)) =>
@@ -591,7 +592,6 @@ impl Drop for Stream {
     }
 }
 
-/// Waits for the next dialback result. Never completes if no check is running.
 async fn next_checked(checks: &mut FuturesUnordered<BoxFuture<'static, Checked>>) -> Checked {
     match checks.next().await {
         Some(checked) => checked,

@@ -82,7 +82,8 @@ fn configured_lists(config: &Config) -> Vec<Source> {
     of_rooms.chain(of_rules).collect()
 }
 
-/// The maximum number of entries that are accepted from a list.
+/// The maximum number of entries that are accepted from a list: the limit of the group chat service that reads it, or else
+/// that of federation.
 pub fn entries_max(config: &Config, list: &Source) -> usize {
     let rooms = Component::of(config, list.reader.as_str());
     let max = rooms.map(|(_, host)| host.rooms.ban_list_entries);
@@ -119,6 +120,7 @@ impl Follower {
         let wanted = configured_lists(&self.config.borrow());
         let mut known = HashMap::new();
         for list in wanted {
+            // `set_lists` keeps the entries of a list that it already has, so only a new list needs its stored copy.
             let stored = if self.lists.knows(&list) {
                 Hashes::default()
             } else {
@@ -143,11 +145,13 @@ impl Follower {
         missed: Arc<Notify>,
     ) {
         let mut config = self.config.clone();
+        // Only the first of consecutive failed reads is logged.
         let mut is_logged = false;
         loop {
             tokio::select! {
                 biased;
                 () = self.peers.until(|_| self.peers.serves(Slot::KEEPER)) => {}
+                // While another member is the keeper, discard notifications, and stop if the list is no longer configured.
                 () = async { while notices.recv().await.is_some() {} } => return,
                 () = self.closing.cancelled() => return,
             }
@@ -239,7 +243,7 @@ impl Follower {
         STORE_DELAY_PER_ENTRY.mul_f64(entries).min(STORE_DELAY_MAX)
     }
 
-    /// Stores a list if it has changed.
+    /// Stores a list if it differs from `stored`, the bytes that are in the database, and then updates `stored`.
     async fn store(&self, list: &Source, stored: &mut Vec<u8>) {
         let Some(current) = self.lists.stored(list).filter(|current| current != stored) else {
             return;
@@ -252,6 +256,7 @@ impl Follower {
         }
     }
 
+    /// Sends a pubsub request from the list's reader to its service. `set` selects an IQ set instead of a get.
     async fn request(
         &self,
         list: &Source,
@@ -324,6 +329,7 @@ impl Follower {
         };
         let unsubscribe = node_element("unsubscribe").with_attr("jid", list.reader.as_str());
         match self.request(list, true, [unsubscribe.clone()]).await {
+            // XEP-0060 §6.2.3.1: there are several subscriptions, so each must be ended by its id.
             Err(error) if error.condition == StanzaCondition::BadRequest => {}
             other => return other.map(drop),
         }

@@ -78,6 +78,7 @@ impl Post {
         let refusal = match local {
             Ok(_slot_guard) => match self.staged(stanza, to, Sides::Both).await? {
                 Next::Deliver(message) => {
+                    // Nothing was stored, so there are no archive positions.
                     self.delivery.deliver(&message, &[]);
                     return Ok(());
                 }
@@ -85,12 +86,14 @@ impl Post {
                     return self.commit(message).await;
                 }
                 Next::End(reply) => reply,
+                // For example, the recipient's offline storage is full. The sender gets `service-unavailable`.
                 _ => None,
             },
             Err(slot) => {
                 let peer_message = messages::Message {
                     stanza: stanza.rewrite().to(to.clone()).build(),
                     weight: SERVICE_WEIGHT,
+                    // This message need not wait at the recipient's home for the commits of earlier ones.
                     is_behind: false,
                     doubt,
                 };
@@ -163,7 +166,8 @@ impl Post {
         }
     }
 
-    /// Stores a private message that a room has forwarded, in its sender's own archive.
+    /// Stores a private message that a room has forwarded, in its sender's own archive. If the sender's account is on another
+    /// member, that member stores it.
     pub async fn store_sender_side(&self, own: Message) {
         match self.peers.enter(&own.from) {
             Ok(_slot_guard) => drop(self.commit(own).await),

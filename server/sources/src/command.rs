@@ -26,12 +26,14 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Extauth {
     host: String,
     settings: CommandSettings,
+    /// One permit for each process that may run. A query holds it while it uses a process.
     permits: Semaphore,
     idle: Mutex<Vec<Process>>,
 }
 
 /// A running program. It is killed when it is dropped.
 struct Process {
+    /// Kills the process group when dropped, including everything that the program has started.
     _group: Group,
     child: Child,
     stdin: ChildStdin,
@@ -59,6 +61,7 @@ impl Process {
         self.stdout.read_u8().now_or_never().is_some()
     }
 
+    /// Sends one request. A valid reply is four bytes: the length 2, and then 1 for yes or 0 for no, both as 16-bit big-endian.
     async fn ask(&mut self, packet: &[u8]) -> Result<bool, String> {
         // The buffer is larger than a reply, so that extra output is noticed.
         let (mut reply, mut length) = ([0_u8; 16], 0);
@@ -92,7 +95,7 @@ impl Extauth {
 
     /// Sends a request to an idle process, or to a new one, and returns its yes or no. If a reused process fails, retries once.
     async fn ask(&self, request: &str, steps: &Steps) -> Result<bool, Fault> {
-        // Most scripts read the length as a signed number.
+        // Most scripts read the length as a signed number, so a longer request is answered with no instead of being sent.
         let Ok(length) = i16::try_from(request.len()) else {
             return Ok(false);
         };

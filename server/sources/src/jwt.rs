@@ -34,8 +34,11 @@ pub enum Verdict {
 pub struct Jwt {
     host: String,
     settings: JwtSettings,
+    /// The keys from the options `secret` and `keys`.
     listed: Vec<Key>,
+    /// Fetches the keys that the issuer publishes, if `jwks_url` is set.
     issuer: Option<Arc<Issuer>>,
+    /// Lets `eider check` report that no verified token so far has named a valid account.
     usability: Usability,
     expiry_warning: Once,
 }
@@ -92,6 +95,7 @@ impl Jwt {
     /// Verifies a token with the configured keys or the issuer's published keys, and returns its claims.
     async fn claims(&self, token: &str) -> Result<Value, Rejected> {
         let token = Token::parse(token)?;
+        // An HMAC key is a shared secret, so it is never looked for among the published keys.
         let published = match &self.issuer {
             Some(issuer) if token.header.alg.family() != AlgorithmFamily::Hmac => Some(
                 issuer

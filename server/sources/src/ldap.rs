@@ -27,6 +27,7 @@ use crate::{Checked, Details, Fault, Found, Listing, Person, Source, Steps};
 pub(crate) struct Directory {
     /// The domain that a user name must have if the directory stores it as an address, such as `anna@example.org`.
     domain: String,
+    /// The option `list_users`, which requires a listing even without shared groups.
     list_users: bool,
     settings: LdapSettings,
     timeout: Duration,
@@ -53,6 +54,7 @@ impl Directory {
     /// A search for the names, ids and status of users.
     fn user_search<'a>(&'a self, filter: &'a str) -> Search<'a> {
         let settings = &self.settings;
+        // Groups of RFC 2307 name their members by `uid`, whichever attribute has the user name.
         let mut attributes = vec![settings.name_attribute.clone(), "uid".to_owned()];
         attributes.dedup();
         attributes.extend(identity::ID_ATTRIBUTES.map(str::to_owned));
@@ -68,6 +70,7 @@ impl Directory {
         }
     }
 
+    /// The attribute that marks the entry as disabled or expired, if there is one.
     fn disabled_by(&self, entry: &SearchEntry) -> Option<&'static str> {
         status::disabled_by(entry, clock::now())
     }
@@ -118,7 +121,7 @@ impl Directory {
         Ok(found.pop())
     }
 
-    /// The DN of a user, whether they are disabled, and their details.
+    /// The DN of a user, whether they are disabled, and their details. `None` if the name is unknown, or not in `login_group`.
     async fn find(
         &self,
         ldap: &mut Ldap,
@@ -166,6 +169,7 @@ impl Directory {
             return Ok(Checked::Wrong);
         };
         steps.note(|| format!("bind as {dn}"));
+        // Ask the server to say why it refuses the bind, for example because the password has expired.
         ldap.with_controls(vec![status::password_policy()]);
         let result = ldap.simple_bind(&dn, password).await?;
         steps.note(|| format!("the result is {}", describe(&result)));

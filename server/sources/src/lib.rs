@@ -59,7 +59,7 @@ pub struct Person {
     pub may_be_locked: bool,
     /// The full name, if the source has one.
     pub display_name: Option<String>,
-    /// The user names of a directory's entry, the preferred one first. Only one of them may have an account.
+    /// The user names of a directory's entry, the preferred one first. The person may have an account under only one of them.
     pub names: Vec<String>,
     /// The profile details. `None` if this answer does not include them.
     pub details: Option<Box<Details>>,
@@ -144,7 +144,7 @@ pub struct SourceGroup {
     pub members: Vec<Arc<Person>>,
 }
 
-/// The content of a directory. Each person has only an id and at least one user name.
+/// The content of a directory. Of each person, only `id` and `names` are set, and `names` is never empty.
 pub struct Listing {
     /// Everybody who may log in.
     pub users: Vec<Arc<Person>>,
@@ -155,7 +155,8 @@ pub struct Listing {
 /// One host's source. Callers use it through [`HostSource`], which adds the timeout and limits concurrency.
 ///
 /// Each future may be dropped at any await, and a connection or program must not be reused with an answer outstanding. `name` is
-/// a normalised JID localpart, which implementations must escape themselves.
+/// a normalised JID localpart, which implementations must escape themselves. `steps` collects a trace of the query, which
+/// `eider user test` shows.
 #[async_trait]
 pub trait Source: Send + Sync {
     /// Checks a password, which is as the user typed it and never empty.

@@ -68,7 +68,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// The indices of the addressees that no information barrier separates from the service, or none if the notification has
+    /// The indices of the addressees that a host's barrier does not separate from the service, or none if the notification has
     /// expired. They are counted in the metrics.
     pub fn admit(&self) -> Vec<usize> {
         if expired_rule(self.message, eider_base::clock::timestamp().0).is_some() {
@@ -84,7 +84,7 @@ impl<'a> Batch<'a> {
         indices
     }
 
-    /// The slot (partition of the cluster) whose member delivers the copy for an address.
+    /// The slot whose home delivers the copy for an address. Notifications about a ban list go to the keeper, which follows it.
     pub fn slot(&self, to: &Jid) -> Slot {
         let peers = &self.shared.sessions.peers;
         if self.is_for_ban_list(to) {
@@ -132,8 +132,11 @@ impl<'a> Batch<'a> {
     /// The fast path: delivers the transient copies that need no I/O, and removes them from the list. These are nearly all
     /// copies for the accounts on this server.
     fn deliver_without_io(&self, indices: &mut Vec<usize>) {
+        // `local_domain` is the last domain that was found to be local, which saves a lookup for most addressees.
         let (shared, mut local_domain) = (self.shared, "");
         let peers = &shared.sessions.peers;
+        // `true` leaves a copy for the general path: its recipient is a bare domain, is on a remote server or another member,
+        // or is online but not in the account cache. `false` means that it was delivered or dropped.
         indices.retain(|index| {
             let addressee = &self.to[*index];
             let to = &addressee.jid;
@@ -149,6 +152,7 @@ impl<'a> Batch<'a> {
                 let Some(account) = shared.cache.cached(to.bare_str()) else {
                     return true;
                 };
+                // Apply the account's rules, such as its blocklist. Each session applies its own privacy list later.
                 let parties = account.as_deref().zip(self.message.from());
                 if parties
                     .is_none_or(|(account, service)| account.allows(service, PrivacyList::Skip))
@@ -181,6 +185,7 @@ impl<'a> Batch<'a> {
             if slot_guard.is_some() {
                 let _ = (shared.remote_domains).deliver_locally(Outbound::best_effort(stanza));
             } else {
+                // The copy is not stored in the outbox.
                 let is_kept = false;
                 let answer = peers.ask(slot, &messages::Outward { stanza, is_kept });
                 self.wait(answer).await;
@@ -235,7 +240,8 @@ impl Shared {
         }
     }
 
-    /// Notifies the current sessions of an address that this cluster member serves. Fails if its account cannot be read.
+    /// Notifies the current sessions of an address that this cluster member serves, or passes the notification to the ban list
+    /// that it is about. Fails if the account cannot be read.
     async fn notify_here(&self, to: &Jid, message: &Stanza) -> Result<(), eider_storage::Error> {
         let Some(service) = message.from() else {
             return Ok(());

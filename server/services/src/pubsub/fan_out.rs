@@ -32,6 +32,7 @@ const CHECKS_PER_PAUSE: u32 = 10;
 #[derive(Default)]
 struct Part {
     indices: Vec<usize>,
+    /// Each address with the headers of its copy: its subscription ids, and the collections through which it is subscribed.
     to: Vec<(Jid, Vec<String>, Vec<String>)>,
     bytes: usize,
 }
@@ -49,7 +50,7 @@ impl Part {
     }
 }
 
-/// Divides addressees into those that this member must deal with, and the parts for other members.
+/// Divides addressees into those whose copies this member delivers or forwards one by one, and the parts for other members.
 fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part)>) {
     let peers = &batch.shared.sessions.peers;
     // After a takeover, the failed member may have sent this page already. The copies are then sent one by one, because only
@@ -62,6 +63,7 @@ fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part
     let mut open = HashMap::<Run, Part>::new();
     for index in indices {
         let addressee = &batch.to[index];
+        // `None` if the slot is served here, has no live home, or has queued peer messages that a part could overtake.
         let Some(run) = peers.direct_home(batch.slot(&addressee.jid)) else {
             local.push(index);
             continue;
@@ -89,6 +91,7 @@ impl Notifier for Page<'_> {
             let (local, parts) = divide(&batch, batch.admit());
             let mut replies = Vec::new();
             for (run, part) in parts {
+                // For the statistics of cross-member traffic, the whole part counts towards its first addressee's domain.
                 if let Some((service, (first, ..))) = message.from().zip(part.to.first()) {
                     let bytes = message.as_bytes().len() + part.bytes;
                     peers.count_pushed(service.domain(), first.domain(), bytes);
@@ -104,6 +107,7 @@ impl Notifier for Page<'_> {
             for (indices, answer) in replies {
                 match answer.get().await {
                     Some(refused) => {
+                        // The member answers with positions in its part, which `indices` maps to positions in the batch.
                         for at in refused {
                             failed.extend(indices.get(at).copied());
                         }

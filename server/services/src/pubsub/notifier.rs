@@ -21,7 +21,7 @@ use super::requests::{PubsubServices, Shared};
 const NODES_AT_ONCE: usize = 16;
 /// The number of pages (batches) of subscribers that one node notifies before the next node gets its turn.
 const PAGES_PER_TURN: usize = 4;
-/// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
+/// The number of nodes that one query lists. It also limits the paused nodes, and a search ends once this many are waiting.
 const NODES_PER_QUERY: usize = 4_096;
 /// Notifications that a crash interrupted continue after this delay, so that clients have time to reconnect.
 const RECOVERY_DELAY: Duration = Duration::from_secs(10);
@@ -58,7 +58,7 @@ struct Schedule {
     turns: JoinSet<()>,
     /// The nodes that a crash has interrupted, with the time at which each continues.
     paused: HashMap<i64, Instant>,
-    /// The next search continues after the node with this id.
+    /// The next search continues after the node with this id. 0 means that it starts at the beginning.
     search_after_id: i64,
     /// The cluster's view (its members and their slots) at the last search. On a single server it is empty.
     last_view: Option<Arc<View>>,
@@ -78,7 +78,9 @@ impl Schedule {
         false
     }
 
-    /// Whether, since the last search, this server has taken the slot over from a process that has exited.
+    /// Whether the slot's pending notifications were left by a process that has exited. On a single server, that is true of all
+    /// that the first search finds. In a cluster, this member must have just taken over from a dead run (`inherited`), and the
+    /// slot's home at the last search, if there was one, must be gone.
     fn is_inherited(&self, shared: &Shared, view: &View, slot: Slot) -> bool {
         let peers = &shared.sessions.peers;
         match &self.last_view {
@@ -88,7 +90,8 @@ impl Schedule {
         }
     }
 
-    /// Fills the empty queue of waiting nodes from the database.
+    /// Fills the empty queue of waiting nodes from the database, skipping other members' nodes and those that are running or
+    /// paused. A node that a crash has interrupted is paused instead, and a search after its pause finds it again.
     async fn search(&mut self, shared: &Shared) -> Result<(), eider_storage::Error> {
         let mut may_wrap = self.search_after_id > 0;
         loop {

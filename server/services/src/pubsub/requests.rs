@@ -1,5 +1,5 @@
 //! The entry points of the pubsub service. Passes IQs, messages and presence changes to the engine, and sends the resulting
-//! notifications.
+//! notifications. Section numbers refer to XEP-0060.
 
 use std::sync::{Arc, Weak};
 
@@ -118,6 +118,7 @@ impl PubsubServices {
             peers: sessions.peers.clone(),
         };
         if sessions.peers.is_member() {
+            // Other members publish to the same services, and so use up the same quotas.
             pep.engine().share_quotas();
         }
         PubsubServices(Arc::new(Shared {
@@ -199,7 +200,9 @@ impl Shared {
         let is_trusted = admins.contains(&requester)
             || component.is_some_and(|one| config.trusts(one, &host.name));
         Authority {
+            // An administrator or a trusted component may subscribe the host's accounts to its own nodes without asking them.
             manages: is_trusted.then(|| host.name.clone()),
+            // Unlike in PEP, each node has its own owners.
             sole_owner: None,
             may_create: may_create || admins.contains(&requester),
             admins,
@@ -216,6 +219,7 @@ impl Shared {
         }
     }
 
+    /// The context in which the engine runs a request by `from`. `set` is true for a request that may change something.
     pub(super) fn call<'a>(
         &self,
         service: &'a BareJid,
@@ -250,6 +254,8 @@ impl Shared {
         Ok(())
     }
 
+    /// Runs a pubsub IQ. After a change, and once the result has been sent, sends the notifications that the engine returned, and
+    /// wakes the notifier for those that it queued in the database.
     async fn request(self: &Arc<Self>, request: &Request) -> Answer {
         let session = request.session.as_deref();
         let call = self.call(&request.to, &request.from, session, request.set);
@@ -284,7 +290,8 @@ impl Shared {
         answer.map(Some).map_err(|problem| problem.to_error())
     }
 
-    /// Sends a client the last items of the nodes to which it or its account is subscribed.
+    /// Sends a client the last items of the nodes to which it or its account is subscribed. The permits, which are shared with
+    /// PEP, limit how many such reads run at once.
     async fn last_items(&self, session: &SessionHandle) -> Result<(), eider_pubsub::Problem> {
         let Some(service) = self.service_of(&session.bare) else {
             return Ok(());

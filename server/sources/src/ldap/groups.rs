@@ -50,6 +50,7 @@ impl Users {
             if names.is_empty() || directory.disabled_by(entry).is_some() {
                 continue;
             }
+            // `memberUid` matches a `uid`, or else a preferred user name. A `uid` therefore replaces another entry's name here.
             by_uid.entry(names[0].clone()).or_insert_with(|| dn.clone());
             for uid in values(entry, "uid") {
                 by_uid.extend(user_name(uid).map(|uid| (uid, dn.clone())));
@@ -190,6 +191,7 @@ async fn read(
         let uids = uids.filter_map(|uid| user_name(uid));
         let group = Group {
             id: identity::id(&entry),
+            // The values of an attribute are unordered, so take the smallest to get the same name each time.
             name: values(&entry, name).iter().min().cloned(),
             dns: dns.iter().map(|dn| comparable(dn)).collect(),
             uids: uids.collect(),

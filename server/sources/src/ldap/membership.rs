@@ -36,6 +36,7 @@ pub(super) async fn dns(
     Ok(entries.into_iter().map(|entry| entry.dn).collect())
 }
 
+/// Two filter terms that match a group with this DN as a direct member. The caller must enclose them in an OR.
 fn has_member(dn: &str) -> String {
     format!("(member={0})(uniqueMember={0})", escape(dn))
 }
@@ -87,8 +88,8 @@ impl Directory {
         self.is_member(ldap, &group, user, steps).await
     }
 
-    /// A missing `admin_group` has no members, so that deleting it ends their rights and prevents no login. A failed search is
-    /// a fault, so that a busy directory does not end them.
+    /// Whether the user is in `admin_group`. If that matches no group or several, nobody is. Deleting the group therefore revokes
+    /// its members' rights, and prevents no login. A failed search is a fault, so that a busy directory revokes no rights.
     pub(super) async fn is_admin(
         &self,
         ldap: &mut Ldap,
@@ -114,6 +115,7 @@ impl Directory {
         user: &SearchEntry,
         steps: &Steps,
     ) -> Result<bool, Fault> {
+        // `terms` matches the groups that directly contain the user, and then those that contain the groups just found.
         let (mut terms, mut seen) = (has_member(&user.dn), HashSet::new());
         for uid in values(user, "uid") {
             terms += &format!("(memberUid={})", escape(uid));

@@ -22,15 +22,17 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 /// A connection to one LDAP server, which is closed when dropped.
 struct Connection {
     ldap: Ldap,
+    /// The server's index in `settings.urls`.
     server: usize,
     last_used: Instant,
+    /// The library's task that reads and writes the socket.
     _driver: AbortOnDropHandle<()>,
 }
 
 pub(super) struct Servers {
     settings: LdapSettings,
     tls: Tls,
-    /// The server that answered last.
+    /// The index of the server that answered last, which the next query tries first.
     current: AtomicUsize,
     /// The pool of idle connections. The limit on concurrent queries also limits its size.
     idle: Mutex<Vec<Connection>>,
@@ -51,6 +53,7 @@ impl From<LdapError> for Fault {
 
 /// The code of a result with its name, and the server's message.
 pub(super) fn describe(result: &ldap3::LdapResult) -> String {
+    // The library formats a result as `rc=49 (invalidCredentials), dn: ...`.
     let whole = result.to_string();
     let code = whole.split(',').next().unwrap_or_default();
     let text = result.text.chars().filter(|c| !c.is_control()).take(200);
@@ -82,6 +85,7 @@ impl Servers {
         for server in (first..urls.len()).chain(0..first) {
             // The library panics on a malformed reply.
             let attempt = AssertUnwindSafe(self.attempt(server, steps, query)).catch_unwind();
+            // From the outside in, the three results are: the timeout, a panic, and the query.
             let fault = match timeout(time_per_server, attempt).await {
                 Ok(Ok(Ok(answer))) => {
                     self.current.store(server, Ordering::Relaxed);

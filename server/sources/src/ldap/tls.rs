@@ -59,6 +59,7 @@ impl Tls {
             (None, Some(file)) => (RootCertStore::empty(), read(file)?),
             (None, None) => (authorities(None)?, Vec::new()),
         };
+        // Each configured certificate is both pinned and trusted as a CA, because the option may hold either kind.
         roots.add_parsable_certificates(pinned.clone());
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone());
@@ -148,6 +149,7 @@ impl ServerCertVerifier for Verifier {
                 .usual
                 .verify_server_cert(certificate, intermediates, name, ocsp, now);
         }
+        // For a pinned certificate, only the expiry is checked, and neither the name nor the issuer.
         let parsed = x509_parser::parse_x509_certificate(certificate);
         let (_, parsed) = parsed.map_err(|_| CertificateError::BadEncoding)?;
         if parsed.validity().not_after.timestamp() < now.as_secs() as i64 {
