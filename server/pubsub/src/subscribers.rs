@@ -285,8 +285,9 @@ impl Engine {
         Ok(())
     }
 
-    /// XEP-0163 §7.1: ends the explicit subscriptions that a contact may no longer have, after it was blocked or its presence
-    /// subscription or roster groups changed.
+    /// XEP-0163 §7.1: ends a contact's explicit subscriptions to nodes that it can no longer access, after its presence
+    /// subscription has changed. Blocking the contact or changing its roster groups does not call this. Access is checked again
+    /// for each notification instead.
     pub async fn contact_changed(
         &self,
         call: &Call<'_>,
