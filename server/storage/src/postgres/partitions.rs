@@ -38,6 +38,8 @@ fn name(table: &str, month: i32) -> String {
 pub(super) async fn create(lease: &mut Lease, months: &[i32]) -> Result<(), Error> {
     for table in ["message", "archive"] {
         let names: Vec<String> = months.iter().map(|month| name(table, *month)).collect();
+        // Selects the months that have neither a partition nor rows in a default partition. Such rows would make `ATTACH` fail.
+        // `OFFSET 0` keeps the planner from turning the check for each month into a join.
         let sql = "SELECT u.month FROM unnest($1::text[], $2::integer[]) u (name, month) WHERE to_regclass(name) IS NULL
                    AND NOT EXISTS (SELECT FROM archive_default WHERE month = u.month OFFSET 0)
                    AND NOT EXISTS (SELECT FROM message_default WHERE month = u.month OFFSET 0)";
@@ -137,9 +139,10 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
         if !wait_for_older_snapshots(lease).await? {
             return Ok(());
         }
-        // Remove the dead index entries first, so that the check for remaining rows is fast while it holds the lock. The
-        // partitions also stay while they have unreferenced messages (`owners <= 0`), which the sweep deletes with their search
-        // text.
+        // The script below drops both partitions only if no `archive` row remains (`min(owner)` is null). It checks that under an
+        // exclusive lock, so vacuum first: dead index entries would slow the check down. The partitions also stay while they have
+        // messages that no row refers to (`owners <= 0`). Maintenance deletes those together with their search text in
+        // `message_text`, which a drop would leave behind.
         lease
             .script(AssertSqlSafe(format!("VACUUM (TRUNCATE false) {archive}")))
             .await?;

@@ -20,8 +20,9 @@ use crate::{Error, Progress, TableCount, Timestamp};
 /// The months that get partitions in a copy. Other times come from a wrong clock.
 const PLAUSIBLE_MONTHS: std::ops::Range<i32> = 2000 * 12..2100 * 12;
 
-/// The partition for a copied row of `archive`. A row with a shared message gets [`NO_MONTH`]: it must be in the same month as that
-/// message, which has no time.
+/// The partition for a copied row of `archive` or `message`. An `archive` row either contains its stanza, or refers to a row of
+/// `message`, which several archives can share. Such a pair must have the same month. A `message` row has no time from which to
+/// compute one, so both get [`NO_MONTH`].
 fn copied_month(row: &[Cell]) -> i32 {
     let month = match row {
         // The columns are `owner`, `pos`, `at` and `message`. A row of the table `message` never matches.
@@ -269,7 +270,8 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
             greatest.push(0);
             continue;
         }
-        // Ids follow the database's time, so the sequence alone is no bound. `is_called` is false if it has never issued one.
+        // Ids are derived from the database's clock (see `ids.rs`), so they can exceed the sequence's `last_value`. `newest` is
+        // the highest id that the clock allows so far. If `is_called` is false, the sequence is unused and no id was ever issued.
         let newest = ids::newest(table);
         let sql = format!(
             "SELECT CASE WHEN is_called THEN greatest(last_value, {newest}, (SELECT max(id) FROM {table})) ELSE 0 END
@@ -283,7 +285,9 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
 /// Advances the id sequences past `greatest`, and past the ids of the stored messages and hook events.
 pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
-        // Never go below a sequence's start: room ids start above account ids.
+        // A sequence is never lowered, because that of rooms starts high to stay clear of account ids. The third argument marks
+        // the new value as used, so that the next one is higher. It is false only for an unused sequence that starts above
+        // `greatest`.
         let sql = format!(
             "SELECT setval('{table}_id_seq', greatest(last_value, $1), is_called OR $1 >= last_value) FROM {table}_id_seq"
         );
@@ -292,6 +296,7 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
     }
     let sql = "SELECT setval('hook_event_id_seq', greatest((SELECT max(id) FROM hook_event), last_value)) FROM hook_event_id_seq";
     lease.optional(sqlx::query(sql)).await?;
+    // This sequence numbers blocks of `BLOCK_MESSAGES` message ids, so it must pass the block of the highest stored id.
     let sql = "SELECT setval('message_block', greatest((SELECT coalesce(max(id), 0) / $1 + 1 FROM message),
                (SELECT last_value FROM message_block)))";
     lease

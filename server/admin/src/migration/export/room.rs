@@ -46,8 +46,10 @@ impl Export {
             out.element(&vcard, ns::EIDER_EXPORT);
         }
         self.settings(out, jid, room.id, settings::OF_ROOM).await?;
-        // Senders from the time when the room was anonymous are left out, because the importing server would reveal them.
-        // `hidden` is the last position of that time. It is 0 if the room is still anonymous, and then keeps hiding its senders.
+        // Only messages after the position `hidden` are exported with their sender's real JID. If the room shows JIDs now, that
+        // is the end of its anonymous period, because the importing server would reveal the earlier senders. If the room is
+        // anonymous, `hidden` is 0 and all senders are exported, because the imported room is anonymous too and hides them
+        // itself.
         let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
         self.archive(out, room.id, jid, Some(hidden)).await?;
         out.close("room");

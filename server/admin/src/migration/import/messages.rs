@@ -170,7 +170,7 @@ fn add(
     Ok(())
 }
 
-/// Stores the messages that have not been imported before.
+/// Stores the messages that have not been imported before. `pass` identifies this run of `eider import`.
 pub(super) async fn store(
     owner: &mut Owner<'_>,
     pass: i64,
@@ -181,7 +181,9 @@ pub(super) async fn store(
         return Ok(());
     }
     let storage = owner.storage;
-    // Offline messages get their import marks first, so that a crash leaves none unmarked. The digest is not used.
+    // Each offline message gets a *mark*, which records that this pass has found it. If a later pass does not find the message on
+    // the old server, `removals.rs` cancels its delivery. The marks are written first, so that a crash leaves no message without
+    // one. Their digest is never compared, but an empty one would delete the mark, so it is a dummy byte.
     let offline = messages.iter().filter(|old| old.is_offline);
     let offline: BTreeMap<_, _> = offline
         .map(|old| (encode(&Key::Offline(old.key.clone())), vec![1]))
@@ -241,7 +243,8 @@ async fn store_new(
         not_after,
     } = storage.import_place(owner.id).await?;
     let acked_up_to = storage.archive_watermark(owner.id).await?.acked_up_to;
-    // Once the owner has live rows, a watermark that covers `next`, or a session, delivery could miss a debt in the history.
+    // An offline message can be stored in the history only if the account is unused, because delivery looks for debts only above
+    // the watermark (`acked_up_to`). That may already cover `next`, or pass it at any time if there are live rows or a session.
     let is_in_use = not_after.is_some()
         || acked_up_to >= next
         || !owner.accounts.sessions.of(owner.jid.as_str()).is_empty();

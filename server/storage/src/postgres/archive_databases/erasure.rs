@@ -1,5 +1,8 @@
-//! Erases the data of accounts and hosts from archive databases. An ordinary deletion waits for a *grace time*. An erasure does
-//! not, and also reaches rows that the main database has deleted or does not know.
+//! Erases the data of accounts and hosts from archive databases.
+//!
+//! After an ordinary deletion, rows stay in an archive database for a *grace time*, so that restoring the main database can undo
+//! a mistake. An erasure skips that time. It also covers rows that are left from earlier deletions, and rows that the main
+//! database no longer knows because it was restored from an older backup.
 //!
 //! Erased names are kept as salted hashes (`archive_name` in SQL). The *mover*, a background task, applies them whenever it
 //! *sweeps* an archive database, which means visiting each account's or room's *copy* of rows there.
@@ -21,14 +24,17 @@ pub enum ErasedRooms<'a> {
     All,
 }
 
-/// A room with a copy in an archive database. The rows between the two positions must stay equal to their originals.
+/// A room with a copy in an archive database. Its rows after the position `originals_after`, up to and including `copied_up_to`,
+/// are still in the main database too. They must stay equal to those originals, so `blank_erased` skips them.
 pub(super) struct SweptRoom {
     pub id: AccountId,
     pub originals_after: i64,
     pub copied_up_to: i64,
 }
 
-/// Records the removal of an account, or of a room if `address` is `None`, in the caller's transaction.
+/// Records the name and host of a removed account, so that a later erasure of either finds the account's copies. For a room,
+/// `address` is `None` and only the host is recorded. Runs in the caller's transaction, and does nothing if there is no archive
+/// database.
 pub(in crate::postgres) async fn record_removal(
     main: &mut Lease,
     owner: AccountId,
@@ -71,13 +77,16 @@ impl ArchiveDatabases {
         })
     }
 
-    /// Replaces the messages of erased accounts in a room's copy with blank tombstones. The host of an unknown room is unknown
-    /// too, so it counts as a room of each host.
+    /// Replaces the messages of erased accounts in a room's copy with blank tombstones. An erasure can be limited to the rooms of
+    /// one host. If the main database has neither the room nor a record of its removal, the room's host is unknown, and such an
+    /// erasure applies whichever host it names.
     pub(super) async fn blank_erased(
         &self,
         archive: &mut Lease,
         room: &SweptRoom,
     ) -> Result<(), Error> {
+        // Lists everyone who has sent a message in this copy. After the room, the arguments are the range of positions (all), the
+        // name to continue after (none) and the limit on the results (none).
         let sql = "SELECT name FROM archive_peers($1, 0, $2, '', $2)";
         let senders = archive
             .all(sqlx::query(sql).bind(room.id.0).bind(i64::MAX))
