@@ -35,8 +35,8 @@ const BATCH_SLOTS: usize = 256;
 /// How long a batch waits for its busiest slot to become idle. The time doubles after each attempt that moved nothing.
 const CLOSE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 const CLOSE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
-/// For this many turns (periods of `TURN`) after a failure, only a slot's successor may take it over. Each later turn admits one
-/// more candidate.
+/// A takeover proceeds in *turns* of one second (`TURN`). For this many turns after a home fails, only a slot's successor may
+/// take the slot, because it has the mirrors. In each later turn, one more run may take it, in the slot's order of candidates.
 const SUCCESSOR_TURNS: usize = 3;
 
 /// Opens, takes over and gives away the slots of one run.

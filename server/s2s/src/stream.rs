@@ -471,10 +471,9 @@ impl Stream {
     }
 
     fn acknowledge(&mut self) {
-        // Even `h='0'` would confirm the stanzas that preceded `<enable/>`.
+        // Even `h='0'` would confirm the stanzas that preceded `<enable/>`. `h` is a 32-bit counter that wraps around.
         let handled = self.intake.lanes.handled();
         if let Some(handled) = self.acks_from.and_then(|from| handled.checked_sub(from)) {
-            // The 32-bit counter wraps around.
             let handled = handled as u32;
             self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
         }
@@ -484,8 +483,8 @@ impl Stream {
         self.channel.writer.send(element.to_xml().as_bytes());
     }
 
-    /// Closes the stream. Reports `Broke` if the remote server may resend stanzas, and `on_outage` if presence may be lost.
-    /// The end counts as a failed delivery attempt only if this server opened the stream, and did not choose to close it.
+    /// Closes the stream. Tells `arrivals` whether the remote server may resend stanzas (`Broke`), and if presence may have been
+    /// lost. The end counts as a failed delivery attempt only if this server opened the stream, and did not choose to close it.
     async fn end(&mut self, exit: Exit) {
         let was_confirmed = self.sending.is_all_confirmed();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
@@ -497,6 +496,7 @@ impl Stream {
             Exit::Closing(_) => None,
         };
         self.sending.leave(failure);
+        // Finish the received stanzas, so that they can be acknowledged. `handle_all` has a timeout, so some may remain.
         self.intake.handle_all().await;
         self.acknowledge();
         let acknowledged = self.intake.lanes.handled();
@@ -512,7 +512,7 @@ impl Stream {
             };
         let (pending_deletes, storage) = (&self.shared.pending_deletes, &*self.shared.storage);
         let is_clean = match exit {
-            // A clean close promises that nothing is resent, so send an error unless all is confirmed and out of the outbox.
+            // If a sent stanza is unconfirmed or cannot be deleted from the outbox, an error tells the peer to expect resends.
             Exit::Closing(None)
                 if !(was_confirmed
                     && (domains.is_empty() || pending_deletes.write(storage).await)) =>
@@ -533,7 +533,7 @@ impl Stream {
         } else {
             InboundStreamEvent::Broke
         };
-        // With XEP-0198, the remote server knows which stanzas were not handled.
+        // Bounce the stanzas that are still waiting. With XEP-0198 they stay unacknowledged instead, so the peer can resend them.
         if self.acks_from.is_none() {
             self.intake.abandon_waiting();
         }

@@ -109,7 +109,8 @@ fn all(store: &Store) -> impl Iterator<Item = MemberDetails> {
     members.filter_map(|member| of(store, member.member))
 }
 
-/// Whether every running member has this archive database in its configuration. Version 0.2.0 does not say.
+/// Whether every running member has this archive database in its configuration. Members of version 0.2.0 publish no list of
+/// archive databases, and are ignored.
 fn all_have_archive_database(store: &Store, name: &str) -> bool {
     let mut lists = all(store).filter_map(|details| details.archive_databases);
     lists.all(|names| names.iter().any(|listed| listed == name))
@@ -227,8 +228,9 @@ impl OwnRecord {
         let Some(part) = details.part.as_mut() else {
             return;
         };
-        // Rewrite the record only if it has an address to withdraw, or if slots are not spread. If they are spread, the slot table
-        // already tells the voter that this member is leaving.
+        // The write is needed to withdraw a TURN or client address. It is also needed if `cluster.spread` is off, because only
+        // `takes_vote` then keeps a stopping voter from passing its vote to this member. With that option on, the slot table
+        // already lists this member as leaving.
         let had_relay = details.turn.take().is_some();
         if part.client_address.take().is_some() || had_relay || !part.spreads {
             part.takes_vote = false;

@@ -147,6 +147,8 @@ fn children(
         }
         let mut trial = values.clone();
         match compare(tolerance, first, candidate, &mut trial, false) {
+            // This arm only chooses the error message. How a child of the same name differs says more than "lacks", except among
+            // the many `<feature/>` elements of a discovery result. Once `first` has matched, the error of a later child is kept.
             Err(why)
                 if candidate.name == first.name
                     && !has_matched_first

@@ -1,4 +1,7 @@
-//! The provider's claims supply names, groups, admission and administrators, who sign in to the console with it.
+//! A company manages its users at an OpenID Connect provider. The provider's claims set each user's display name and groups.
+//!
+//! Only users in the group `Staff` may log in, those in `Admins` may sign in to the admin console through the provider, and the
+//! `Team-*` groups become shared roster groups. A *subject* is a user's id at the provider.
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};
@@ -37,6 +40,8 @@ async fn console(
     let back = provider.command("browse", json!({ "url": url, "subject": subject }))?;
     let (_, query) = back.split_once('?').context("no query")?;
     let form = format!("response={}", query.replace('%', "%25").replace('&', "%26"));
+    // The console's login page posts the provider's response back to the server. Without the cookie from the first request, the
+    // post looks like one from another browser and must be refused. With the cookie it works, even on another member.
     let elsewhere = b.http("POST", LOGIN, &[], &form).await?;
     assert!(elsewhere.body.contains("another browser"), "{elsewhere:?}");
     b.http("POST", LOGIN, &[("cookie", &begun.cookie()?)], &form)

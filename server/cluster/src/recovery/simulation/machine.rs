@@ -111,6 +111,7 @@ impl World {
 
     pub fn heal(&self) {
         self.network.heal_all();
+        // `cut` replaces the range of machines that cannot reach the database, so an empty range reconnects all of them.
         self.database.cut(0..0);
         self.machines.lock().iter().for_each(|one| one.gate.open());
     }
@@ -281,6 +282,8 @@ impl Process {
             secret_digest: Vec::new(),
         };
         loop {
+            // `Some(true)` says that all members support automatic recovery. The timestamp is only recorded as the time of a
+            // recovery, so a dummy value is enough.
             if matches!(store.lease().state(), Lease::Held { .. })
                 && let Ok(Renewal::Replaced(_)) = renewer.renew(Some(true), Timestamp(0)).await
             {

@@ -1,4 +1,7 @@
-//! The device that a client describes in its form. The field names are those of MongooseIM, and of the Push API for browsers.
+//! The device to which push notifications are sent, as a client describes it in the data form of its `enable` request (XEP-0357).
+//!
+//! The form's field names are those of MongooseIM, and for Web Push those of the browsers' Push API. APNs is Apple's push
+//! service, and FCM is Google's (Firebase Cloud Messaging).
 
 use std::fmt;
 
@@ -10,18 +13,23 @@ use super::{apns, web_push};
 
 /// A device that gets its notifications directly from this server.
 pub struct Target {
-    /// The name of the service.
+    /// The name of the configured push service that reaches the device.
     pub service: String,
     /// The device token, the Firebase installation ID, or the Web Push endpoint.
     pub token: String,
+    /// FCM: whether `token` is an installation ID instead of a device token.
     pub(super) is_installation_id: bool,
+    /// APNs: whether to use Apple's sandbox, which serves development builds of apps.
     pub(super) is_sandbox: bool,
+    /// APNs: the app's bundle ID, followed by `.voip` for a token that receives calls. `None` means the configured bundle ID.
     pub(super) topic: Option<String>,
     /// Whether the app shows notifications itself, so that the operating system must not.
     pub(super) is_data_only: bool,
     /// Whether it is a browser that gets its notifications through FCM or a webhook.
     is_browser: bool,
+    /// Web Push: the browser's public P-256 key, for which notifications are encrypted (RFC 8291), in Base64url.
     pub(super) p256dh: Option<String>,
+    /// Web Push: the browser's authentication secret for that encryption, in Base64url.
     pub(super) auth: Option<String>,
 }
 

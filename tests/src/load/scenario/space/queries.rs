@@ -1,4 +1,6 @@
-//! Times archive queries (XEP-0313) through a client. The clusters take turns, so that a slow moment of the machine affects all.
+//! Times archive queries (XEP-0313) through a client, on a cluster of the Eider binary under test. With `--other`, a second
+//! cluster runs another Eider binary and has the same messages. Each query is sent to one cluster and then to the other, so that
+//! a slow moment of the machine affects both.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
@@ -32,7 +34,8 @@ enum Query {
     LastPage,
     WithPeer,
     ByTime,
-    /// A name, and the lowest rank of the words that are searched for.
+    /// A full-text search: its name in the report, and the rank of the first word to search for. The generated messages use the
+    /// word of rank 1 most often, and words of higher ranks ever more rarely.
     Word(&'static str, usize),
 }
 
@@ -104,6 +107,8 @@ pub async fn measure(run: &mut Run<'_>, all: &[Filled]) -> Result<()> {
         for repeat in 0..REPEATS {
             for (query, answers) in QUERIES.iter().zip(&mut answers) {
                 for (index, filled) in all.iter().enumerate() {
+                    // `ByTime` starts at the time of this cluster's first OMEMO message. The clusters were filled at different
+                    // times, so this selects the same messages in both, from the middle of the archive.
                     let stanza = query.stanza(&contacts, &filled.omemo_since, repeat);
                     answers[index].ask(&mut connections[index], &stanza).await?;
                 }
@@ -127,6 +132,7 @@ pub async fn measure(run: &mut Run<'_>, all: &[Filled]) -> Result<()> {
             run.report.add(row.value(median, "ms"));
             medians.push(median);
         }
+        // `own` is the binary under test and `other` the one from `--other`, so a ratio above 1 means that `own` is slower.
         if let [own, other] = medians[..] {
             let row = Row::new(format!("{name}: {QUERY_RATIO}"), "eider");
             run.report.add(row.value(own / other, "times"));
