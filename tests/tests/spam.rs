@@ -1,6 +1,14 @@
 //! A spam wave with the default limits reaches a bounded number of people, and the commands of docs/users/spam.md clean it up.
 //!
-//! With `EIDER_TESTS_LONG=1`, 50 accounts send 1,000 messages each.
+//! A *stranger* is a recipient who is not a contact and has not written to the sender. Accounts that have just registered
+//! themselves are *new*, and have three daily limits: the strangers per account, the messages per stranger, and the strangers
+//! of all new accounts together, called the *shared limit*. Accounts from `add_accounts` are trusted, and have none.
+//!
+//! `user list --limited-after` selects the accounts that sent text to more strangers than their own limit allows. An attempt
+//! that the shared limit refuses still counts towards that own limit, so every spammer of a wave is selected.
+//!
+//! With `EIDER_TESTS_LONG=1`, 50 accounts send 1,000 messages each. Otherwise the wave is small, and the limits on strangers
+//! are lowered to match.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server};
@@ -18,10 +26,13 @@ const MESSAGES_PER_STRANGER: usize = 10;
 const BURST: usize = 50;
 
 struct Wave {
+    /// The number of spammers.
     accounts: usize,
+    /// The number of messages that each spammer sends.
     messages: usize,
-    /// The people that each account writes to in turn, starting with a different one.
+    /// The number of people that each spammer writes to in turn. Each spammer starts with a different person.
     targets: usize,
+    /// The number of accounts that the spammers choose from.
     people: usize,
     /// `spam.all_new_strangers_per_day`.
     shared_limit: usize,
@@ -52,7 +63,7 @@ impl Wave {
         }
     }
 
-    /// Returns the number of messages that were not refused.
+    /// Registers the spammer with this number and sends its spam. Returns the number of messages that were not refused.
     async fn send(&self, server: &Server, number: usize) -> Result<usize> {
         let mut client = register(server, &format!("spammer{number}")).await?;
         for n in 0..self.messages {
@@ -126,7 +137,7 @@ async fn eider(server: &Server, command: &str, input: &str) -> Result<String> {
     server.command(&arguments, input).await
 }
 
-/// Checks the other filters of the list, and that `user disable` reads names too.
+/// Checks the other filters of `user list`, and that `user disable -` also reads addresses from standard input.
 async fn select_and_disable(server: &Server) -> Result<()> {
     for (filter, expected) in [
         ("--created-after 1d --source local", "newcomer@localhost\n"),
@@ -144,6 +155,7 @@ async fn select_and_disable(server: &Server) -> Result<()> {
     Ok(())
 }
 
+/// Sends the wave and cleans it up. The steps are spread over `servers`, to show that the limits hold across a cluster.
 async fn run(wave: &Wave, servers: &[&Server]) -> Result<()> {
     let server = |n: usize| servers[n % servers.len()];
     let mut people = Vec::from_iter((0..wave.people).map(|n| format!("person{n}")));
@@ -159,6 +171,8 @@ async fn run(wave: &Wave, servers: &[&Server]) -> Result<()> {
         "{accepted} of {sent} messages were accepted, for {reached} of {} people",
         wave.people
     );
+    // The shared limit counts pairs of a spammer and a person, and each pair uses up its messages. Several spammers can write
+    // to the same person, so fewer people may be reached.
     assert_eq!(accepted, wave.shared_limit * MESSAGES_PER_STRANGER);
     assert!((1..=wave.shared_limit).contains(&reached), "{reached}");
     say(&mut newcomer, "friend", "hello").await?;
@@ -174,6 +188,7 @@ async fn run(wave: &Wave, servers: &[&Server]) -> Result<()> {
     };
     tokio::time::timeout(TIMEOUT, recorded).await??;
 
+    // Without `--names` the list is a table, whose lines are not addresses. `user remove` must refuse it as a whole.
     let table = eider(server(0), "user list --limited-after 1d", "").await?;
     let refused = eider(server(0), "user remove --retract -", &table).await;
     assert!(refused.is_err_and(|error| error.to_string().contains("nothing was changed")));
@@ -185,6 +200,7 @@ async fn run(wave: &Wave, servers: &[&Server]) -> Result<()> {
         eider(server(2), "user list --prefix spammer --names", "").await?,
         ""
     );
+    // The removal has withdrawn the undelivered spam and freed the shared limit, which refused the newcomer's message above.
     assert_eq!(people_with_spam(server(0), wave.people).await?, 0);
     say(&mut newcomer, "friend", "hello").await?;
     assert_eq!(refusals(&mut newcomer).await?, 0);
@@ -213,12 +229,16 @@ async fn honest_newcomers_are_neither_silenced_nor_selected() -> Result<()> {
     let server = Server::start(Kind::Eider, &format!("{CONFIG}\n{limits}"))?;
     let people = ["bert", "carl", "dora"].map(str::to_owned);
     server.add_accounts(&people, PASSWORD).await?;
+    // Addresses without an account count towards the sender's own limit, which the third exceeds, but not towards the shared
+    // one.
     let mut guesser = register(&server, "guesser").await?;
     for name in ["nobody1", "nobody2", "nobody3"] {
         say(&mut guesser, name, SPAM).await?;
     }
     guesser.barrier().await?;
 
+    // Anna exceeds the messages per stranger, and then her own limit with a contact request to a third person. Neither selects
+    // her as a spammer, because the first concerns only one person and the second has no text.
     let mut anna = register(&server, "anna").await?;
     for _ in 0..=MESSAGES_PER_STRANGER {
         say(&mut anna, "bert", "hello").await?;
@@ -235,6 +255,7 @@ async fn honest_newcomers_are_neither_silenced_nor_selected() -> Result<()> {
     let selected = eider(&server, "user list --limited-after 1d --names", "").await?;
     assert_eq!(selected, "guesser@localhost\n");
 
+    // Anna's two strangers have used up the shared limit. `check` reports that, and so does the log at the next refusal.
     let shares = server.json_rows(&["user", "strangers", "localhost"])?;
     assert_eq!(
         shares,

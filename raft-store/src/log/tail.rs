@@ -1,4 +1,10 @@
-//! A size-limited cache of the newest entries, and indexes of the ids and disk positions of older ones.
+//! Finds entries of the Raft log. `Tail` caches the newest entries and knows the ids of all, and `Marks` says where to start
+//! reading an older entry from disk.
+//!
+//! On disk, the log is a series of files called *segments*. A segment holds *frames*, each of which is one write with any
+//! number of entries. A *truncation* discards the newest entries, and a *purge* discards the oldest, which a snapshot has
+//! replaced. Frames are only appended, so truncated entries stay in their segment, and their replacements follow with the same
+//! indexes.
 
 use super::{Entry, LogId};
 use std::collections::VecDeque;
@@ -6,7 +12,8 @@ use std::collections::VecDeque;
 /// A cache of the last entries of the log. Entries that are not on disk yet are never evicted.
 pub struct Tail {
     entries: VecDeque<Entry>,
-    /// The first entry of each leader, in order, cached or not. Every entry's id can be derived from these few.
+    /// The id of the first entry of each leader, in order, cached or not. An id consists of the leader (term and node) and the
+    /// index, so the id of any other entry is that of the preceding start with another index.
     leader_starts: VecDeque<LogId>,
     /// The index of the first cached entry, or of the next entry if the cache is empty.
     first: u64,
@@ -80,7 +87,8 @@ impl Tail {
         }
     }
 
-    /// Drops the purged entries below `index`, even if they are not on disk yet.
+    /// Drops the purged entries below `index`, even if they are not on disk yet. The last leader start at or before `index` is
+    /// kept, because the ids of that leader's remaining entries are derived from it.
     pub fn forget_below(&mut self, index: u64) {
         while self.first < index {
             let Some(entry) = self.entries.pop_front() else {
@@ -130,19 +138,22 @@ pub struct Mark {
     pub offset: u64,
 }
 
-/// A sparse index of frames. The entries from one mark up to the next are stored in order, in the first mark's segment.
+/// A sparse index of frames. The entries from one mark up to the next are stored in order, in the first mark's segment. A
+/// reader starts at a mark, and scans the following frames for the entries that it wants.
 #[derive(Default)]
 pub struct Marks {
     marks: VecDeque<Mark>,
-    /// Set by a truncation: the next entries need a new mark.
+    /// Set by a truncation, so that the next frame with entries gets a mark. A scan from the previous mark would find the
+    /// truncated entries before their replacements.
     needs_mark: bool,
 }
 
-/// A new mark follows after this many bytes.
+/// A frame gets a mark if it starts at least this many bytes after the previous mark. This limits how far a reader scans.
 const MARK_EVERY_BYTES: u64 = 64 << 10;
 
 impl Marks {
-    /// Records a frame whose entries start at `mark.index`.
+    /// Notes a frame whose entries start at `mark.index`. The mark is kept only if it is the first in its segment, the first
+    /// after a truncation, or far enough from the previous one.
     pub fn written(&mut self, mark: Mark) {
         let near = self.marks.back().is_some_and(|last| {
             last.segment == mark.segment && mark.offset - last.offset < MARK_EVERY_BYTES
@@ -171,7 +182,8 @@ impl Marks {
         }
     }
 
-    /// The last mark at or before `index`, and the entry index of the following mark.
+    /// The last mark at or before `index`, and the entry index before which a read from that mark must stop. That is the index
+    /// of the following mark, or `u64::MAX` if there is none.
     pub fn find(&self, index: u64) -> Option<(Mark, u64)> {
         let after = self.marks.partition_point(|mark| mark.index <= index);
         let mark = self.marks.get(after.checked_sub(1)?)?;

@@ -1,5 +1,10 @@
 //! Measures an archive commit on each engine against plain inserts of the same rows: the CPU time of this process and of the
 //! database, and the elapsed time. Run it with `cargo run --release -p eider-storage --example commit_speed`.
+//!
+//! `ours` commits through the storage API. The two `bare` functions insert directly into the tables, and so show how much of
+//! the cost is unavoidable. Each gets a new database, and measures one *round* for each batch size. A chat message takes three
+//! rows: its stanza in `message`, where `owners = 2` counts the references to it, and a row in `archive` for each of the two
+//! accounts. The bare inserts simply set `flags` to 1 (archived) and `kind` to 1 (chat).
 
 #[path = "../../../tests/src/harness/postgres.rs"]
 #[allow(dead_code, reason = "the harness can do more than is measured here")]
@@ -15,6 +20,7 @@ use eider_storage::{
 use sqlx::Connection;
 
 const ACCOUNTS: i64 = 100;
+/// The numbers of messages per commit that are measured.
 const BATCHES: [usize; 4] = [1, 25, 50, 256];
 const ROUND: Duration = Duration::from_secs(3);
 
@@ -29,7 +35,8 @@ fn stanza(n: usize) -> Bytes {
     text.into()
 }
 
-/// One message, a row for its sender and one for its recipient.
+/// A commit of `size` messages, numbered from `first`. Each has an archive row for its sender and one for its recipient, and
+/// the accounts take turns. A message's time is its number in microseconds after a fixed moment in September 2026.
 fn batch(first: usize, size: usize) -> Commit {
     let mut commit = Commit::default();
     for n in 0..size {
@@ -62,7 +69,7 @@ fn batch(first: usize, size: usize) -> Commit {
     commit
 }
 
-/// CPU time of a process and of its children that are there now, in microseconds.
+/// The CPU time of a process and its current children, in microseconds. PostgreSQL has one child for each connection.
 fn cpu(pid: u32) -> u64 {
     let ticks = |pid: u32| {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
@@ -78,6 +85,7 @@ fn cpu(pid: u32) -> u64 {
                 .and_then(|f| f.parse::<u64>().ok())
                 .unwrap_or(0)
         };
+        // Counted from 0 after the process name in parentheses, these fields are `utime` and `stime` (see proc(5)).
         field(11) + field(12)
     };
     let children =
@@ -87,10 +95,11 @@ fn cpu(pid: u32) -> u64 {
         .filter_map(|pid| pid.parse().ok())
         .map(ticks)
         .sum();
+    // Linux reports these times in ticks of 10 ms.
     (ticks(pid) + children) * 10_000
 }
 
-/// The same of all threads of this one.
+/// The CPU time of this process's current threads, in microseconds. The first field of `schedstat` has it in nanoseconds.
 fn own_cpu() -> u64 {
     let mut total = 0;
     for task in std::fs::read_dir("/proc/self/task")
@@ -108,6 +117,8 @@ fn own_cpu() -> u64 {
     total / 1000
 }
 
+/// The clock and the CPU times at the start of a measurement. `pid` is PostgreSQL's main process. It is `None` for SQLite,
+/// whose work counts as this process's own.
 struct Round {
     began: Instant,
     own: u64,
@@ -138,6 +149,7 @@ impl Round {
     }
 }
 
+/// Measures `archive_commit`. Before each round, 20 commits that are not measured warm up the caches.
 async fn ours(name: &str, storage: &dyn Storage, pid: Option<u32>) {
     let now = Timestamp(1);
     for n in 0..ACCOUNTS {
@@ -167,6 +179,10 @@ async fn ours(name: &str, storage: &dyn Storage, pid: Option<u32>) {
     }
 }
 
+/// Measures one statement that inserts a whole batch. As in `ours`, the first 20 commits of each size are not measured.
+///
+/// On PostgreSQL, both tables are partitioned by `month`, which is the year times 12 plus the month counted from 0. The value
+/// 24320 is September 2026, the month of the times in `batch`.
 async fn bare_postgres(url: &str, pid: Option<u32>) {
     let mut connection = sqlx::PgConnection::connect(url).await.expect("connects");
     let sql = "WITH m AS (INSERT INTO message (id, owners, month, bytes)
@@ -281,6 +297,7 @@ fn bare_sqlite(path: &std::path::Path) {
     }
 }
 
+/// Creates Eider's tables for the bare inserts, by opening the database once.
 async fn schema(config: &Config) {
     eider_storage::open(config)
         .await
@@ -307,6 +324,7 @@ async fn main() {
     storage.close().await;
     std::fs::remove_dir_all(&directory).expect("the directory can be removed");
 
+    // These settings keep checkpoints and vacuuming out of the measurements.
     let settings = [
         "shared_buffers=512MB",
         "max_wal_size=8GB",

@@ -1,5 +1,14 @@
 //! Adds, changes and removes stored hosts. A change is validated against one version of the list of hosts, and is stored only if
 //! that version is still current. Any member can therefore make a change without a lock.
+//!
+//! A *stored* host is a row in the database, as opposed to a host in the configuration file. The row's state is `Served`,
+//! `Removed` (not served, but its data is kept) or `Erasing` (its data is being deleted). A `Snapshot` has the rows of one
+//! version of the list, and the running configuration with those rows merged in. After storing a change, this member asks all
+//! members to load it. A member *confirms* the change by replying that it serves the host, or does not, as the new row demands.
+//!
+//! The module `together` guards the option `keep_together`, which puts all accounts and rooms of a host into one slot. Members
+//! must never disagree about the slots of a host that is served, so only a new host can get the option, and only an erasure
+//! clears it.
 
 use std::collections::BTreeSet;
 
@@ -58,6 +67,7 @@ pub(crate) async fn add(
     checks_dns: bool,
 ) -> Result<HostChanged, Failure> {
     let name = own_name(context, name)?;
+    // A new host with `keep_together` is first stored as `Removed`, so that all members know its slot before any serves it.
     together::prepare(context, &name, options).await?;
     let edit = |snapshot: &Snapshot| {
         let row = snapshot.row(&name);
@@ -123,7 +133,8 @@ pub(crate) async fn set(
     Ok(changed)
 }
 
-/// Stops serving a host, and optionally erases its data. This runs on the keeper.
+/// Stops serving a host, and optionally erases its data. This runs on the keeper, so that one lock in that process can keep two
+/// erasures from overlapping.
 pub(crate) async fn remove(
     context: &Context,
     name: &str,
@@ -162,6 +173,7 @@ pub(crate) async fn remove(
     dismiss_admins(context, &name).await?;
     context.accounts().end_host_grants(&name).await?;
     Mark::HostErased(&name).set(context.storage()).await?;
+    // If the row has `keep_together`, clear it, and have the members confirm that before the name becomes free again.
     together::release(context, &name).await?;
     // Finally, delete the host's row. After a failover, the new keeper may have done that already.
     let delete_row = |snapshot: &Snapshot| match snapshot.row(&name) {
@@ -218,7 +230,7 @@ fn being_erased(name: &str) -> Failure {
     ))
 }
 
-/// The stored options with these changes, normalised, as JSON. Options that cannot be parsed at all are replaced.
+/// The stored options with these changes, normalised, as JSON. If the stored JSON cannot be parsed, the changes replace it.
 pub(super) fn merged_options(
     name: &str,
     row: Option<&StoredHost>,
@@ -233,7 +245,7 @@ pub(super) fn merged_options(
         let what = format!("at most {CHANGES_MAX} options can be changed at once");
         return Err(Failure::usage(what));
     }
-    // Checked before the changes are parsed too. They can be longer than their normal form.
+    // Refuse oversized changes before parsing them. The limit is doubled, because they can be longer than their normal form.
     if serde_json::to_string(changes).unwrap_or_default().len() > 2 * OPTIONS_BYTES_MAX {
         return Err(too_large());
     }
@@ -275,6 +287,7 @@ pub(super) async fn change(
     name: &str,
     edit: &(dyn Fn(&Snapshot) -> Result<Row, Failure> + Sync),
 ) -> Result<Applied, Failure> {
+    // `live` is `None` if the command works directly on the database, without a running server.
     let live = context.commands.live.as_ref();
     for _ in 0..ATTEMPTS {
         let before = Snapshot::read(context).await?;
@@ -342,7 +355,8 @@ pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostI
     }
 }
 
-/// Describes the conflict if the host `name` would take over another host's certificate name or component.
+/// Describes the conflict if the host `name` would take over the server's public name, a domain of another host, or a component
+/// of another host. The domains in question are those for which `name` would request certificates.
 fn takeover(before: &Config, after: &Config, name: &str) -> Option<String> {
     if after.public_name.as_deref() == Some(name) && before.host(name).is_none() {
         return Some(format!("{name} is the server's public_name"));

@@ -1,4 +1,11 @@
 //! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
+//!
+//! Other parts of the session store a deadline in a field, and call `wake_at`. When the timer fires, `handle_deadlines` acts on
+//! the deadlines that have passed, and `next_deadline` finds the next one in those fields. Firing early is therefore harmless.
+//!
+//! With stream management (XEP-0198), either side sends `<r/>` to request an acknowledgement. A session is *detached* while it
+//! has no connection and waits for its client to resume. A *probe* tests the connection of a silent client. A session is
+//! *congested* while much of its output is still unwritten.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -42,11 +49,17 @@ impl Session {
 
     /// Handles the deadlines that have passed at `now`.
     ///
-    /// A disconnected session can expire, start to appear offline, or *hibernate*: it then holds back presence and stops the
-    /// events of subscribed rooms. A connected client may leave an `<r/>` unanswered, unless that blocks further output to it.
+    /// A detached session can expire, start to appear offline, or *hibernate*: it then holds back presence and stops the events
+    /// of subscribed rooms. A connected session sends the acknowledgements and requests that are due, and then checks that its
+    /// client still reads and answers.
+    ///
+    /// The answer to the client's `<r/>` waits for stanzas that are still being handled, but only until `ack_deadline`. The
+    /// client may leave the server's `<r/>` unanswered, which only restarts that timeout, unless so much is unacknowledged that
+    /// it can get nothing more.
     fn handle_deadlines(&mut self, now: Instant) -> Progress {
-        // Receipts and read markers that were held back for a tick can start now.
+        // Receipts and read markers are held until a time that all sessions have in common, so that they share a commit.
         self.inbox.release();
+        // After a restart or a lost session, messages are checked for duplicates for a while. Free that state once it expires.
         self.handle.resends.lock().forget_if_over(now);
         if let Some(since) = self.detached_at {
             if now >= self.expires_at(since) && self.pending_resume.is_none() {
@@ -114,6 +127,11 @@ impl Session {
         Progress::None
     }
 
+    /// The time at which the timer must fire next.
+    ///
+    /// Two deadlines have no action in `handle_deadlines`: `paused_until`, the end of a pause in reading for a rate limit, and
+    /// `catch_up_retry_at`, the next attempt to read offline messages after a storage error. They only wake the task, and the
+    /// code that waits for them checks the time itself.
     fn next_deadline(&self, now: Instant) -> Instant {
         let config = self.parts.config.borrow();
         let mut next = now + IDLE_INTERVAL;
@@ -141,6 +159,7 @@ impl Session {
             }
             if config.keepalive.interval_seconds > 0 {
                 next = next.min(match self.ping_sent_at {
+                    // A congested session is not probed, so only check again after one interval.
                     _ if self.is_congested() => now + seconds(config.keepalive.interval_seconds),
                     Some(at) => at + seconds(config.keepalive.timeout_seconds),
                     None => stream.last_read + seconds(config.keepalive.interval_seconds),

@@ -1,5 +1,9 @@
-//! Shared contacts as stored roster items, which version 0.1 left behind. Each item records its earlier state, so that only the
-//! group's part is undone.
+//! Removes the contacts of shared groups that version 0.1 has stored in users' rosters.
+//!
+//! For each contact with whom a user shared a group, that version created a roster item or changed the user's own. The item's
+//! field `shared` records what is needed to undo only that. `groups` names the shared groups, and `own_groups` those of them in
+//! which the user had put the contact already. `before` holds the earlier subscriptions as the pair (`to`, `from`), and is
+//! `None` if the contact was not in the roster.
 
 use eider_storage::{RosterItem, SharedContact};
 
@@ -10,7 +14,9 @@ use crate::roster::stored_state;
 /// The changes that take the shared contacts out of one stored roster.
 #[derive(Debug, Default, PartialEq)]
 pub struct Cleanup {
+    /// The items that stay, with only the user's own part.
     pub put: Vec<RosterItem>,
+    /// The JIDs of the items that existed only because of shared groups.
     pub remove: Vec<String>,
 }
 
@@ -35,12 +41,15 @@ impl Cleanup {
     }
 }
 
-/// A stored item without the part that groups have added. `None` if nothing remains.
+/// A stored item without the part that shared groups have added. Returns `None` if nothing of it is the user's own: the contact
+/// was not in the roster before, and the user has given it neither a name nor another group since.
 pub(super) fn own_item(mut item: RosterItem) -> Option<RosterItem> {
     let Some(shared) = item.shared.take() else {
         return Some(item);
     };
-    // A subscription that has since been cancelled is left out. Otherwise the next owner of a removed account's name would get it.
+    // Restore an earlier subscription only if the item still has it. It may have been cancelled because the contact's account
+    // was removed, and the next owner of that name must not get it. Only `to` and `from` matter here, so the arguments for
+    // pending requests are `false`.
     let now = state_of(&item, false);
     let (to, from) = shared.before.unwrap_or_default();
     let own = State::new(to && now.to(), from && now.from(), false, false);

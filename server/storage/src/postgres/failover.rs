@@ -4,6 +4,10 @@
 //! However, an old primary that keeps running beside its successor still accepts writes, and so does the server that a DNS name
 //! pointed to before it was changed. All hosts are therefore polled every two seconds. Each promotion starts a new PostgreSQL
 //! timeline, so the primary is the server with the highest timeline. Connections to any other server are then closed.
+//!
+//! A server's `Lineage` is its timeline together with its *system identifier*. A primary and its standbys share that
+//! identifier, and `pg_upgrade` creates a new, greater one, so timelines are comparable only within one system. The primary's
+//! lineage is also saved in the data directory, so that an old primary is still refused after Eider has restarted.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -43,10 +47,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The current knowledge about which server is the primary.
 #[derive(Debug, Clone, Copy, Default)]
 struct PrimaryState {
-    /// The index of the server that worked last.
+    /// The index of the server that worked last. New connections try it first.
     current: usize,
+    /// The lineage of that server. Its fields are 0 while they are unknown.
     lineage: Lineage,
-    /// How often another server became the primary.
+    /// How often another server became the primary. Each connection keeps the count from when it was opened in its
+    /// `PrimaryWatch`, and is outdated as soon as the two differ.
     failovers: u64,
     polled_once: bool,
 }
@@ -58,13 +64,15 @@ pub(super) struct Hosts {
     /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
     may_fail_over: bool,
     is_polling: AtomicBool,
-    /// The primary that was recorded when these hosts were set up.
+    /// The primary that the files in the data directory named when these hosts were set up. Servers older than it are refused.
     recorded_primary: Lineage,
-    /// Where to record the primary, if this process does that.
+    /// The files in which to save the primary. Commands only read them and have `None` here, because they may run as another
+    /// user.
     files: Option<PrimaryFiles>,
-    /// A password that is configured apart from the URL. If it is set, `url` is not used.
+    /// A password that is configured apart from the URL, and is read again if a server refuses it. If it is set, `url` is not
+    /// used.
     password: Option<Password>,
-    /// The URL with the current credentials, if it can be read again.
+    /// The whole URL as a secret that is read again in the same way, because the credentials in it may have been rotated.
     url: Option<Password>,
     /// The URL from which `all` was read, and its parsed form.
     original_url: String,
@@ -312,6 +320,8 @@ impl Hosts {
         seen: Lineage,
         is_new_connection: bool,
     ) -> Result<PrimaryWatch, Error> {
+        // `seen` is an old primary if a known one has a higher timeline in the same system. With several hosts, it is also old
+        // if a known one has a newer system, because the server from before an upgrade may still be running at another address.
         let is_replaced_by = |known| seen.is_replaced_by(known, self.all.len() > 1);
         let mut is_old_primary = false;
         let mut has_failed_over = false;
@@ -352,7 +362,7 @@ impl Hosts {
             tokio::spawn(poll_until_dropped(Arc::downgrade(self)));
         }
         if self.all.len() > 1 {
-            // The sender is in `self`.
+            // `changed` cannot fail, because `self` owns the sender.
             let mut state = self.state.subscribe();
             let is_complete = || self.state.borrow().polled_once;
             while !is_complete() && state.changed().await.is_ok() {}
