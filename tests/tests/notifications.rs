@@ -1,4 +1,7 @@
 //! A phone's direct notifications and its badge agree with the conversation list, also after an outage and a crash.
+//!
+//! The server sends *direct* notifications straight to a push service, which here is a webhook in the test. The *badge* is the
+//! number of unread messages in all conversations that are not muted.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +16,7 @@ const ANNA: &str = "anna@localhost";
 const REGISTER: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
     <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
 
+/// An application's backend, which acts for the users through the HTTP API.
 struct Backend<'a> {
     server: &'a Server,
     token: String,
@@ -25,7 +29,7 @@ impl Backend<'_> {
         Ok(())
     }
 
-    /// Sends Anna a message whose id is its text.
+    /// Sends Anna a message whose id is its text, so that a later `replace` or `retract` in `more` can name it by that text.
     async fn send(&self, sender: &str, text: &str, mut more: Value) -> Result<()> {
         more["from"] = json!(format!("{sender}@localhost"));
         more["to"] = json!(ANNA);
@@ -34,6 +38,7 @@ impl Backend<'_> {
         self.call("message-send", more).await
     }
 
+    /// Changes Anna's conversation with a contact, for example to mark it as read.
     async fn set(&self, contact: &str, mut change: Value) -> Result<()> {
         change["account"] = json!(ANNA);
         change["with"] = json!(format!("{contact}@localhost"));
@@ -41,6 +46,7 @@ impl Backend<'_> {
     }
 }
 
+/// Waits for the next notification, answers it with success, and returns it.
 async fn accept(service: &mut Webhook) -> Result<Value> {
     Ok(service.call().await?.answer(200, "")["notification"].take())
 }
@@ -80,6 +86,8 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     drop(unanswered);
     block_in_place(|| server.run())?;
 
+    // Three messages are unread, and each must be announced once: Bert's in its corrected form, the one that Dora has not
+    // retracted, and Emil's. Anna has read Carl's. Notifications without a text may come in between.
     let mut missing = BTreeSet::from(["1000", "kept", "plain"]);
     while !missing.is_empty() {
         let push = accept(&mut service).await?;
@@ -92,6 +100,8 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     let push = accept(&mut service).await?;
     ensure!(push["body"] == "more" && push["badge"] == 4, "{push}");
 
+    // Muting Emil takes his two unread messages off the badge, and his next message is neither announced nor counted. The phone
+    // gets only a silent notification with the new badge.
     backend.set("emil", json!({ "muted": true })).await?;
     backend.send("emil", "muted", json!({})).await?;
     let push = accept(&mut service).await?;

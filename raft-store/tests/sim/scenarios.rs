@@ -1,9 +1,13 @@
-//! The scenarios: how the cluster starts, which faults occur, and what must hold at the end.
+//! The scenarios: how the cluster starts, which faults occur, and what must hold at the end. Each scenario forms a cluster,
+//! injects faults while clients use it, heals all faults, and checks that the cluster recovers.
 //!
-//! `World` is the simulated cluster, and `trace.violated` fails the test. Its `model` is the reference history of all
-//! commits. A *run* is one process of a member, identified by its *incarnation*. *Channels* are the streams between members
-//! that the store offers to its application. A process's tasks run behind its *gate*, through which the test pauses or kills
-//! them. The flag of `kill` adds a power cut.
+//! `World` is the simulated cluster. Its `model` is the reference history of all commits, and its `trace.violated` fails the
+//! test. A *run* is one process of a member. It is *registered* once the cluster has given it an *incarnation*, the number that
+//! identifies it. *Channels* are the streams between members that the store offers to its application. A process's tasks run
+//! behind its *gate*, through which the test pauses or kills them. The flag of `kill` adds a power cut.
+//!
+//! A membership's `voters` is a list of sets. It normally has one set. While the voters change, it has the old and the new one,
+//! which Raft calls a *joint* configuration.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -32,7 +36,7 @@ const FORMING_LIMIT: Duration = Duration::from_secs(120);
 #[derive(Debug, Clone, Copy)]
 pub struct Scenario {
     pub name: &'static str,
-    /// Sizes of the cluster to draw from.
+    /// The cluster sizes from which each seed draws one. A size that is listed several times is more likely.
     pub sizes: &'static [usize],
     pub faults: &'static [Fault],
     /// Whether the term must stay the same once the cluster has formed.
@@ -61,6 +65,8 @@ pub struct Report {
 }
 
 impl Scenario {
+    /// Draws the cluster's size, the store's settings, and the delays of disks and network for one seed. The small limits make
+    /// snapshots, log purges, new log segments and overflowing watches happen within a short simulation.
     fn shape(&self, seed: u64) -> Shape {
         let random = Seeded::new(seed, "shape");
         let size = random.below(self.sizes.len() as u64) as usize;
@@ -168,6 +174,7 @@ impl World {
         self.wait(FORMING_LIMIT, || self.is_formed()).await
     }
 
+    /// Whether all members have joined and registered their runs, and enough of them have become voters.
     fn is_formed(&self) -> bool {
         let ids: BTreeSet<u64> = (0..self.count()).map(|number| self.id(number).0).collect();
         let model = self.model.lock();
@@ -182,8 +189,8 @@ impl World {
             };
             (0..self.count()).all(is_registered)
         };
-        // A stable membership has an odd number of voters.
         let voters = membership.voters.first().map_or(0, BTreeSet::len);
+        // The store chooses three voters as soon as it has three members, and five with eight or more.
         let wanted = match ids.len() {
             0..=2 => 1,
             3..=7 => 3,
@@ -238,6 +245,7 @@ impl World {
             self.trace
                 .violated("a membership change never finished".into());
         }
+        // A key can belong to a run. An *orphaned owner* is a dead run whose keys have not been removed yet.
         let clean = || self.model.lock().state().orphaned_owners().next().is_none();
         if !self.wait(CATCH_UP_LIMIT, clean).await {
             self.trace

@@ -32,7 +32,8 @@ impl<'a> Missed<'a> {
         &self.room.jid
     }
 
-    /// The absent members, local or remote, that the message mentions.
+    /// The absent members, local or remote, that the message mentions. Those who subscribe to the room's messages (MUC/Sub) are
+    /// left out, because they get the message itself.
     pub fn mentioned(&self) -> BTreeSet<&'a str> {
         let mut mentioned = self.room.mentioned(self.message);
         mentioned.retain(|account| !self.room.gets_messages(account));
@@ -51,8 +52,8 @@ impl<'a> Missed<'a> {
 }
 
 impl Shared {
-    /// Whether an absent user may read the room, and does not block the message's nickname. The pipeline cannot check the latter,
-    /// because a notification comes from the room itself.
+    /// Whether an absent user may read the room, and does not block the occupant who sent the message. The message pipeline
+    /// cannot check the latter, because a notification comes from the room's own address, and not from the occupant's.
     async fn may_notify(
         &self,
         room: &Room,
@@ -62,6 +63,7 @@ impl Shared {
         let config = self.config.borrow().clone();
         let account = self.cache.load_local(user).await?;
         let parties = account.as_deref().zip(message.from());
+        // `Skip` leaves out only the privacy lists (XEP-0016). The block list, the contact policy and the hosts' barriers apply.
         let is_blocked =
             parties.is_some_and(|(account, by)| !account.allows(by, PrivacyList::Skip));
         Ok(!is_blocked && room.may_notify(&self.cache, &config, user).await?)
@@ -69,18 +71,23 @@ impl Shared {
 }
 
 impl Task {
-    /// Returns the notifications for absent members, except those who may not read the room.
+    /// Tells absent members about a message that the room has sent to its occupants. `position` is its place in the room's
+    /// archive, or 0 if it was not archived.
+    ///
+    /// Returns the stanzas of all `AbsenceNotifier`s as effects for the room's task to carry out, except those for users who may
+    /// not be notified. For a message that was not archived, this also starts the push notifications.
     pub(crate) async fn report(
         &mut self,
         message: &Stanza,
         position: i64,
         at: Timestamp,
     ) -> Effects {
-        // An archived message gets its push notifications from its commit. Position 0 means that it was not archived.
+        // The push notifications for an archived message are started by its commit instead.
         if position == 0 {
             let wakes = self.wakes(message).await;
             if let Some(push) = self.shared.post.delivery.push() {
-                // A wake is a push notification for one account. `false` says that it was not stored with the message's commit.
+                // A *wake* is a push notification for one account. `false` says that no commit has recorded it as pending, so the
+                // push code has to store that itself.
                 wakes.iter().for_each(|wake| push.wake(wake, false));
             }
         }

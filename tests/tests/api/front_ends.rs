@@ -43,6 +43,7 @@ pub enum Outcome {
 impl Outcome {
     fn of_status(status: u16, body: String) -> Self {
         match status {
+            // The console can answer a successful form with a redirect.
             200 | 303 => Self::Done,
             403 => Self::Forbidden(body),
             _ => Self::Failed(body),
@@ -87,6 +88,8 @@ impl Case {
             let answer = server.http("POST", &path, &headers, form).await?;
             return Ok(Outcome::of_status(answer.status, answer.body));
         }
+        // The streaming operation is `trace`, which the console serves as an event stream. A trace that starts would not end, so
+        // its case names an unknown account, and the result is never `Done`. The stream's text shows which refusal it was.
         let path = format!("/console/sessions/events?{form}");
         let events = server.http("GET", &path, &headers, "").await?.body;
         Ok(
@@ -127,6 +130,7 @@ impl Case {
             true => words[1].to_owned(),
             false => format!("http://jabber.org/protocol/admin#{}", words[1]),
         };
+        // A command that needs input answers with the status `executing`, and a second request then submits its form.
         let mut answer = execute(client, to, &format!("node='{node}'"), "").await?;
         let command = answer
             .child("command", COMMANDS)

@@ -1,6 +1,14 @@
-//! Forwards stanzas to the cluster member that serves their addressee (its *home*), and handles them on that member. Such a
-//! message is stored in two steps: first the *recipient's side* at the recipient's home, then the *sender's side* at the
-//! sender's. A `Doubt` marks a message that may be a resend, and must be checked against the stored messages.
+//! Forwards stanzas to the cluster member that serves their addressee (its *home*), and handles them on that member.
+//!
+//! There are three pairs of functions. The first of each runs at the sender's home, and the second at the addressee's.
+//! `send_to_home` and `receive` carry messages for accounts and remote servers, `send_to_room_home` and `receive_for_room` carry
+//! messages for rooms, and `ask_remote_home` and `answer_remote_session` carry requests. The second function replies through a
+//! `Receipt`. Dropping a receipt unanswered reports a failure, and the stanza then counts as unconfirmed.
+//!
+//! A message of the first kind is stored in two steps: first the *recipient's side* at the recipient's home, and then the
+//! *sender's side* (the sender's archive row and carbons) at the sender's. A failure can come between the two, and the client
+//! then resends a message that only the recipient has. The sender's home therefore attaches a `Doubt` to a message that may be a
+//! resend, and the recipient's home compares it with the messages that it has stored.
 
 use std::sync::Arc;
 
@@ -41,6 +49,9 @@ fn lineage(doubt: &Doubt) -> Lineage {
 impl Router {
     /// Returns a `Doubt` if the client may have sent this message before. The recipient's home must check for a duplicate itself:
     /// the recipient's side is committed first, so it can exist although the sender's archive has nothing.
+    ///
+    /// `since` is the earliest time at which the original can have been sent. That is the start of the oldest session that the
+    /// client failed to resume, or, if none is known, the start of the resend window.
     fn doubt(&self, from: &SessionHandle, sender_side: &Message) -> Option<Doubt> {
         let failed = self.resend_suspects(from, sender_side)?;
         let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
@@ -69,9 +80,11 @@ impl Router {
         self.sessions.peers.is_member() && has_recipient_side && is_suspect()
     }
 
-    /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
-    /// the message is for a remote server. `None` if nothing is stored for the message. A message for the outbox has no row
-    /// here, so it also gets a resend key: a stored fingerprint by which its duplicates are recognised.
+    /// The account whose stored data would show that this message is a duplicate. `None` if nothing is stored for the message.
+    ///
+    /// Normally that is the recipient, who owns the message's row. A message for a remote server goes into the outbox instead,
+    /// and the recipient's side has no archive row to compare with later. This function therefore adds a *resend key* to it: a
+    /// fingerprint of the message, which is stored under the sender's account. It then returns that account.
     async fn duplicate_check_account(&self, message: &mut Message) -> Option<AccountId> {
         if message
             .outward
@@ -122,11 +135,12 @@ impl Router {
         Step::Committing(handled)
     }
 
-    /// Handles the recipient's side of a message from another member, whose process is `run`: applies the recipient's rules, drops
-    /// a duplicate, and stores or delivers the message. Returns when the sender's next message may start.
+    /// Handles the recipient's side of a message from another member, whose process is `run`: applies the recipient's rules,
+    /// drops a duplicate, and stores or delivers the message. Returns when the sender's next message may start.
     ///
-    /// `weight` is that of the sender's traffic class. `is_behind` is set if the sender's earlier messages still wait for their
-    /// commit. The message then goes through the writer even if nothing is stored, so that it does not overtake them.
+    /// `weight` is the sender's priority at the archive writer: under overload, messages with a higher weight are stored first.
+    /// `is_behind` is set if the sender's earlier messages still wait for their commit. The message then goes through the writer
+    /// even if nothing is stored, so that it does not overtake them.
     pub async fn receive(
         &self,
         stanza: Stanza,
@@ -139,8 +153,10 @@ impl Router {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
+        // The duplicate detection for messages from remote servers also serves those from other members.
         let doubts = &self.resends.federation;
-        // Record the doubt, or its absence, for this sender. An earlier doubt can still make the message suspect.
+        // `tell` records whether this sender's message came with a doubt. Even without one, it may be a duplicate: a failed
+        // member's last messages can arrive after its successor has sent them again.
         let may_be_duplicate = doubts.tell(from, run, doubt.as_ref());
         let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
@@ -150,14 +166,16 @@ impl Router {
         };
         let owner = self.duplicate_check_account(&mut message).await;
         if let Some(owner) = owner.filter(|_| may_be_duplicate) {
-            // `true` means that a new message will be stored. The result is `Again` for a duplicate, and `Unknown` until the
-            // earlier messages are loaded. Before loading them, wait for the writer to commit those that it still has.
+            // The check compares the message with cached fingerprints of this sender's earlier messages. It yields `Again` for a
+            // duplicate, and `Unknown` if they are not cached. `true` tells it that the message will be stored if it is new.
             let run_check =
                 || doubts.with_duplicate_check(&message.stanza, owner, true, |check| check);
             let (mut check, max_in_flight) = (
                 run_check(),
                 self.config.borrow().limits.stanzas_in_progress_max(),
             );
+            // Fill the cache from the database. The original may still be queued in the writer, so `settled` is awaited before
+            // `read` runs. If only messages in transit between two members can be duplicates, about `max_in_flight` are read.
             while check == DuplicateCheck::Unknown {
                 let read = Box::pin(doubts.load(from, to, owner, max_in_flight));
                 if !self.writer.settled().await || self.history_reads.received(read).await.is_err()
@@ -183,7 +201,8 @@ impl Router {
         }
     }
 
-    /// Sends a message to its room's home.
+    /// Sends a message to its room's home. Unlike in `send_to_home`, that member also stores the sender's side of a private
+    /// message, for which it gets `kept`.
     pub(super) fn send_to_room_home(
         &self,
         from: &Arc<SessionHandle>,
@@ -222,6 +241,7 @@ impl Router {
     ) {
         let is_groupchat = stanza.message_type() == MessageType::Groupchat;
         let failed = doubt.filter(|_| is_groupchat).map(|doubt| lineage(&doubt));
+        // `own_side` rebuilds the sender's side of the message. `failed` lets the room recognise a resend.
         let mut next = own_side(stanza, kept);
         while let Some(message) = next.take() {
             match self.rooms.message(from, message, failed.clone()) {
@@ -269,13 +289,15 @@ impl Router {
         receipt: Receipt,
     ) {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
-        // `mark_accepted` lets the sender's queue move on, and returns a guard for the slot. A read drops the guard, so that the
-        // slot can move however slow the client is.
+        // `mark_accepted` tells the other member that the reply will follow, so that its queue for this slot stops waiting. It
+        // returns a guard that keeps the addressee's slot on this member. A change holds the guard until it is complete. A read
+        // drops it at once, so that a slow client cannot keep the slot from moving.
         let slot_guard = Some(receipt.mark_accepted()).filter(|_| !is_read);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();
-        // The ticket keeps an account's changes in order, even if its session is replaced while one is unanswered.
+        // A session can be replaced while its change is unanswered. The ticket makes the account's next change to the same
+        // addressee wait for that one, so that they are applied in order.
         let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
         tasks::spawn(async move {
             if let Some(ticket) = &ticket {
@@ -287,6 +309,7 @@ impl Router {
                 Kind::Iq => this.iq(&config, &from, &to, destination, &stanza),
                 _ => this.to_pubsub(&from, &stanza),
             };
+            // `Reroute` means that the step has only loaded missing data, and the stanza must be routed again.
             while let Step::Run(run) = route()
                 && run.await == StepOutcome::Reroute
             {}

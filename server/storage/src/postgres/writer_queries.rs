@@ -1,7 +1,15 @@
-//! The archive writer's queries about stored state: the newest rows, backward steps of the clock, and the outcome of a commit.
+//! The archive writer's queries other than the commit itself. Before a commit, `load_heads` finds out where each archive
+//! continues, and `note_compact` and `record_clock_step` store what readers must know about the new rows. After a commit whose
+//! outcome is unknown, `is_stored` finds out whether it succeeded.
 //!
 //! An *owner* is an account or a room, whose archive rows are numbered by *position*. Its *head* is the position and time of its
-//! newest row. A *compact* row contains its own stanza, instead of referring to the table `message`.
+//! newest row, and its *watermark* (`acked_up_to`) is the position up to which its clients have acknowledged everything. A
+//! *compact* row contains its own stanza, instead of referring to the table `message`. The search index of compact rows consists
+//! of *blocks*: each row of `archive_words` has the word hashes of an owner's rows above `after_pos`, up to `last_pos`.
+//!
+//! Two statements call `set_config('synchronous_commit', 'off', true)`, so that they do not wait for the disk. That is safe,
+//! because the commit of the rows that depend on them comes later in the WAL, and flushes them too. The setting lasts until the
+//! end of the transaction, so these statements must never share a transaction with that commit.
 
 use std::time::{Duration, Instant};
 
@@ -40,11 +48,12 @@ pub(super) async fn record_clock_step(
     Ok(())
 }
 
-/// How often [`note_compact`] renews its record. `unpack-archive.sql` deletes it, and waits longer than this for new compact rows.
+/// How often [`note_compact`] writes its marker again. The script `unpack-archive.sql`, which converts compact rows for a
+/// downgrade, deletes the marker and then waits longer than this. If the marker is back, a server still writes compact rows.
 const COMPACT_NOTE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Before compact rows are written, records that there are some, so that the old build 5b4d526 refuses to start (migration 32).
-/// As in [`load_heads`], this need not wait for the disk.
+/// Sets the marker `compact_archive` in `meta` before compact rows are written. The old build 5b4d526 cannot read such rows, and
+/// would drop undelivered ones. While the marker exists, a trigger from migration 32 keeps that build from starting.
 pub(super) async fn note_compact(
     connection: &mut PgConnection,
     heads: &mut Heads,
@@ -63,24 +72,27 @@ pub(super) async fn note_compact(
     Ok(())
 }
 
-/// Loads the newest position and time of each owner into `heads`. If this server has `claimed` the database (it is serving),
-/// positions advance at least to the current time in microseconds: a restore or a failover may have lost rows, whose positions
-/// must not be reused.
+/// Loads the head of each owner into `heads`. If this server has `claimed` the database (it is serving), positions advance at
+/// least to the current time in microseconds: a restore or a failover may have lost rows, whose positions must not be reused.
 ///
-/// This also copies the watermark from the owner's newest row (see `encode_flags`) to `archive_owner`, because later rows may lack
-/// it, for example if the owner has been offline since a crash.
+/// This also brings the watermark in `archive_owner` up to date. To save a write, each archive row carries the watermark in its
+/// flags (see `encode_flags`), and only the newest row is consulted. The rows that are about to be written may lack it, for
+/// example if the owner has been offline since a crash, so it is copied before they hide it.
 ///
-/// An owner without a search index gets an empty first block, which shows that no compact rows are below it. That write skips the
-/// disk flush, because the owner's next commit flushes it. The statement must therefore remain a transaction of its own.
+/// Finally, an owner without a search index gets an empty first block. It covers the existing positions, none of which
+/// has a compact row, and the indexer continues from its end.
 pub(super) async fn load_heads(
     connection: &mut PgConnection,
     heads: &mut Heads,
     owners: Vec<i64>,
     claimed: bool,
 ) -> Result<(), Error> {
-    // `pos_floor` covers the positions of deleted rows. `flags >> 3` is a row's distance to the watermark, or 0 if unknown, and
-    // `told` is that watermark if it is ahead of `archive_owner`. If `claimed`, the first block reaches at least to
-    // `last_imported`, because imports can still add rows up to there, and those are never compact.
+    // `h` computes each owner's head. `pos_floor` covers the positions of deleted rows. `flags >> 3` is the distance from a row's
+    // position back to the watermark, or 0 if that is unknown. `told` is the watermark in the newest row if it is ahead of the
+    // one in `archive_owner`, and NULL otherwise.
+    //
+    // `w` inserts the first block. If `claimed`, the block reaches at least to `last_imported`, because imports can still add
+    // rows up to there, and those are never compact.
     let last_imported = Position::LAST_IMPORTED.0;
     let sql = format!(
         "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,

@@ -1,7 +1,10 @@
 //! Keeps the servers of a copy of the main database from changing an archive database while the original is in use.
 //!
 //! A copy and a restore have the same content, and differ only in whether the original still has servers. These keep renewing a
-//! *claim* in each archive database, under a key that identifies their running main database.
+//! *claim* in each archive database: the single row of `archive_claim`, with a `holder` and the time `renewed_at`. The holder is
+//! a *key* that identifies the running main database, so all members of a cluster share one claim.
+//!
+//! The servers of a restore find that the claim expires, and take it over. The servers of a copy are refused while it is renewed.
 
 use std::time::Duration;
 
@@ -30,12 +33,13 @@ pub(super) const CLAIMED: &str = "servers with another main database have claime
 /// This process's record of the claim on one archive database.
 #[derive(Default, Clone)]
 pub(super) struct Claim {
-    /// The key with which it last succeeded. It may replace that key at once.
+    /// The key with which this process last held the claim. When a restart or failover of the main database changes the key, the
+    /// process may replace this one with the new one, without waiting for the claim to expire.
     key: Option<String>,
-    /// The time of the claim that it was last refused by.
+    /// The claim's `renewed_at` when this process was last refused. If it differs at the next refusal, the holder is alive.
     refused_by_claim_at: Option<i64>,
-    /// Whether it has never held the claim, and has seen other servers renew it. It then does not take over, because they may
-    /// only be restarting.
+    /// Whether this process has never held the claim, and has seen other servers renew it. It then does not take the claim over
+    /// even after it has expired, because those servers may only be restarting.
     has_rival: bool,
 }
 
@@ -63,7 +67,9 @@ impl ArchiveDatabases {
         self.try_claim(database, &mut archive).await == Ok(false)
     }
 
+    /// Takes or renews the claim. Returns false if the servers of another main database have it.
     async fn try_claim(&self, database: &Database, archive: &mut Lease) -> Result<bool, Error> {
+        // A database that is read-only, or has no tables yet, cannot store a claim and needs no protection.
         if is_read_only(archive).await? || !extend_tables(archive).await? {
             return Ok(true);
         }
@@ -76,8 +82,11 @@ impl ArchiveDatabases {
             .one(sqlx::query(AssertSqlSafe(sql)).bind(&key))
             .await?;
         let renewed_at: i64 = get(&row, 0)?;
+        // True if the claim has our key and is not yet due for renewal. Nothing is written then.
         let mut is_held: bool = get(&row, 1)?;
         if !is_held {
+            // Write the claim if it has our current key (`$1`) or our previous one (`$2`), or if it has expired and we have seen
+            // no rival (`$3`). With `abs`, a claim also expires if its time is far in the future, as after a clock change.
             let own_claim = database.claim.lock().clone();
             let sql = format!(
                 "UPDATE archive_claim SET holder = $1, renewed_at = {NOW_US}
@@ -102,13 +111,14 @@ impl ArchiveDatabases {
         Ok(is_held)
     }
 
-    /// Lets the claim expire, so that a restored main database need not wait. A cluster keeps it, because a copy could take it
-    /// before the remaining members renew it.
+    /// Lets the claim expire at shutdown, so that the servers of a restored main database need not wait. A cluster keeps its
+    /// claim, because a copy could take it before the remaining members renew it.
     pub(super) async fn release_claim(&self, database: &Database) {
         let Some(key) = database.claim.lock().key.clone() else {
             return;
         };
         let release = async {
+            // A cluster is recognised by a member that has not been declared dead.
             let member = sqlx::query("SELECT 1 FROM member_fence WHERE NOT dead LIMIT 1");
             let member = self.login.acquire().await?.optional(member).await?;
             if member.is_some() {
@@ -122,7 +132,8 @@ impl ArchiveDatabases {
     }
 }
 
-/// Applies `additions.sql` if the database lacks them. Returns false if it has no tables yet.
+/// Applies `additions.sql`, which creates `archive_claim` among other things, if the database lacks that table. Returns false if
+/// the database has no tables at all yet.
 async fn extend_tables(archive: &mut Lease) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive_claim') IS NULL";

@@ -1,9 +1,13 @@
-//! The clients of accounts on either engine.
+//! Tests, on either engine, of an account's client records, password keys, device passwords and OpenID Connect grant.
+//!
+//! `account_upgrade_keys` and the `_swap` methods take the expected old value and then the new one. They change nothing and
+//! return false if the stored value is not the expected one.
 
 use eider_storage::ClientRecord;
 
 use super::*;
 
+/// A client record that was last seen at the second `seen`.
 pub fn client(id: &str, seen: i64) -> ClientRecord {
     ClientRecord {
         id: id.into(),
@@ -30,12 +34,15 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
         [client("c", 4), client("a", 3)]
     );
 
+    // `rotated` is client "a" with a new login token. Only `client_set_resource` changes the resource of an existing client, so
+    // it must still be "new" after the `client_add` and `client_update` that follow.
     let mut rotated = client("a", 5);
     (rotated.token_expiry, rotated.previous_expiry) = (Some(at_second(100)), Some(at_second(99)));
     let replaced = s.client_set_resource(alice, "a", "new").await.unwrap();
     assert_eq!(replaced.as_deref(), Some("Conversations/a"));
     s.client_add(alice, &client("a", 3), 2).await.unwrap();
     assert!(s.client_update(alice, &rotated).await.unwrap());
+    // Another `first_seen` marks the record of a revoked client that had the same id. It must not overwrite the current one.
     let of_a_revoked_one = ClientRecord {
         first_seen: at_second(1),
         ..client("a", 6)
@@ -44,6 +51,7 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
     rotated.resource = "new".into();
     assert_eq!(s.client_get(alice, "a").await.unwrap(), Some(rotated));
 
+    // This forgets up to 9 clients that were last seen before second 5. That is only "c", because "a" was seen at second 5.
     assert_eq!(s.clients_forget(at_second(5), 9).await.unwrap(), 1);
     assert_eq!(
         s.client_remove(alice, "a").await.unwrap().as_deref(),
@@ -91,6 +99,7 @@ pub async fn device_passwords_and_grants_are_replaced_only_if_unchanged(bench: &
     assert!(s.device_passwords_swap(alice, &[], &two).await.unwrap());
     assert!(!s.device_passwords_swap(alice, &[], &[]).await.unwrap());
     assert_eq!(login().await.device_passwords, two);
+    // A password change deletes the device passwords.
     let keys = super::keys(4);
     assert!(s.account_set_keys(alice, &keys, &[]).await.unwrap());
     assert!(login().await.device_passwords.is_empty());
