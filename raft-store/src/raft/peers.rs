@@ -1,12 +1,19 @@
 //! A leader's state for each peer: its last response, matching log index and append budget, and whether it is barred (excluded
 //! because it lost acknowledged data). Also records when this member last heard from a leader.
 //!
-//! The *quorum clock* is the send time of the latest append that a majority of each configuration has acknowledged under this
-//! leader's vote, or the start of its election if that is later. Pings do not count, because they do not prevent an election.
-//!
 //! A *vote* is a term and a candidate, and identifies a leader. A *replication stream* is openraft's task that sends entries to
-//! one peer. A *pong* is the reply to a ping, or to a snapshot request: it shows that the peer responds, but acknowledges
-//! nothing.
+//! one peer, in requests called *appends*. A *pong* is the reply to a ping, or to a snapshot request: it shows that the peer
+//! responds, but acknowledges nothing. A *quorum* is a majority of the voters. While the voters change (a joint configuration),
+//! it is a majority of both the old and the new ones.
+//!
+//! The leader draws three conclusions from the responses. `has_quorum` decides whether it accepts writes and reads, and depends
+//! on when replies to appends arrived. Leases need the stricter *quorum clock*, because a reply may have been delayed: it is the
+//! send time of the latest append that a quorum has acknowledged under this leader's vote, or the start of its election if that
+//! is later. Pongs count for neither, because a ping does not prevent an election.
+//!
+//! `is_mute` decides what the leader sends. If no quorum responds at all, it sends only pings. Appends would restart the peers'
+//! election timeouts, and keep them following a leader that cannot commit. Pongs do count here, so that the leader sends appends
+//! again once a quorum answers its pings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,7 +48,8 @@ pub(super) struct Peers {
     request_finished: Notify,
 }
 
-/// This member's newest requested vote, and how many requests for it have finished.
+/// The newest vote for which this member, as a candidate, has finished a request, and how many requests for it were answered or
+/// have failed. The election task waits for all of them before it checks whether it has won.
 #[derive(Default)]
 struct FinishedRequests {
     vote: Vote,
@@ -70,6 +78,7 @@ impl Drop for VoteRequestGuard<'_> {
 struct State {
     /// The vote that `by_peer` belongs to.
     vote: Vote,
+    /// When `vote` was first recorded here. A new leader has `NO_QUORUM_AFTER` from then on before it can become mute.
     vote_since: Duration,
     by_peer: BTreeMap<MemberId, PeerProgress>,
     election_started: Duration,
@@ -121,7 +130,8 @@ impl State {
             .map(|by_peer| by_peer.entry(peer).or_default())
     }
 
-    /// The latest time that a majority of each configuration has reached, by `time_of`. This member counts as `now`.
+    /// Takes one time from each voter with `time_of`, and returns the latest time that a quorum has reached. This member counts
+    /// as `now`. Returns `None` if the voters that have a time are not a quorum.
     fn quorum_time(
         &self,
         me: MemberId,
@@ -141,7 +151,7 @@ impl State {
             // In ascending order, a majority of the voters is at or after this position.
             times.get(voters.len().saturating_sub(1) / 2).copied()?
         };
-        // `None` is below any time.
+        // `None` sorts below any time, so the result is `None` if any set of voters lacks a majority.
         self.voters.iter().map(majority_time).min()?
     }
 }
@@ -174,7 +184,7 @@ impl Peers {
         VoteRequestGuard(self, vote)
     }
 
-    /// Waits until `requests` requests for `vote` have finished.
+    /// Waits until `requests` requests for `vote` have finished, or until a request for a newer vote has.
     pub(super) async fn votes_are_in(&self, vote: Vote, requests: usize) {
         let are_in = || {
             let finished = self.finished_requests.lock();
@@ -293,18 +303,19 @@ impl Peers {
         }
     }
 
-    /// Called after any reply.
+    /// Lets the next request to `to` start at once. It is called after any reply.
     pub(super) fn clear_retry_delay(&self, to: MemberId) {
         self.state.lock().retry_at.remove(&to);
     }
 
-    /// Called after a missing or invalid reply.
+    /// Delays the next request to `to` by `RETRY_INTERVAL`. It is called after a missing or invalid reply.
     pub(super) fn start_retry_delay(&self, to: MemberId) {
         let retry_at = self.clock.now() + RETRY_INTERVAL;
         self.state.lock().retry_at.insert(to, retry_at);
     }
 
-    /// Time until `to` may be retried. A result of zero reserves the attempt for the caller.
+    /// The time until `to` may be retried. When a delay has run out, the caller gets zero and the delay starts again, so that
+    /// concurrent callers do not all retry at once.
     pub(super) fn retry_delay(&self, to: MemberId) -> Duration {
         let now = self.clock.now();
         let mut state = self.state.lock();
@@ -330,7 +341,8 @@ impl Peers {
         })
     }
 
-    /// Whether a quorum's responses have arrived recently. They may have been delayed, so no lease may be based on this.
+    /// Whether a quorum's replies to appends have arrived recently, or the election began recently. The replies may have been
+    /// delayed, so no lease may be based on this.
     pub(super) fn has_quorum(&self, vote: Vote) -> bool {
         let now = self.clock.now();
         let state = self.state.lock();

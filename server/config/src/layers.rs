@@ -3,8 +3,12 @@
 //! Each layer is checked against the schema on its own, so that an error can name its source. The result is a tree that has
 //! only known keys, with secrets read from their files and relative paths resolved.
 //!
-//! A secret such as `dsn` can be written directly, as the path of a file (`dsn_file`), or as a *reference* to AWS Secrets
-//! Manager (`aws-secret:…`). A `Shape` is an option's type in the schema: `Table` is a section, and `Tables` a list of sections.
+//! A secret such as `dsn` can be written directly, as the path of a file (`dsn_file`), or as a *reference* to AWS Secrets Manager
+//! (`aws-secret:…`).
+//!
+//! A `Shape` is an option's type in the schema. `Table` is a section, `Tables` a list of sections, and `Map` a table whose keys
+//! the operator chooses. A `List` is written as an array or as a comma-separated string. `AnyOf` is one text or an array of
+//! texts, and is never split at commas. A *key* is the dotted path of an option, with numbers for list entries: `hosts.0.name`.
 
 use std::path::{Path, PathBuf};
 
@@ -76,7 +80,7 @@ impl Layer {
         });
     }
 
-    /// Checks all keys of a section, reads secrets, makes paths absolute.
+    /// Checks all keys of the section `prefix`, reads its secrets, and resolves its paths.
     fn check(&mut self, prefix: &str, values: Dict, fields: &[Field]) -> Dict {
         let mut checked = Dict::new();
         for (name, value) in values {
@@ -129,6 +133,7 @@ impl Layer {
         Value::Array(tag, checked.collect())
     }
 
+    /// Converts one value to the type of its option. If that fails, it records a problem and returns the value unchanged.
     fn check_single(&mut self, key: &str, value: Value, shape: &Shape) -> Value {
         match values::coerce(key, value.clone(), shape) {
             Ok(Value::String(tag, path)) if *shape == Shape::Path => {
@@ -136,6 +141,8 @@ impl Layer {
             }
             Ok(value) => value,
             Err(what) => {
+                // If the option is a section and the layer is not TOML, advice in that layer's syntax replaces the general
+                // message.
                 let what = self
                     .source_syntax
                     .section(key, &value, shape)
@@ -181,6 +188,7 @@ impl Layer {
         }
     }
 
+    /// Reads the file that `key` names, such as `dsn_file`, and stores its text in `into` under the name `secret`, such as `dsn`.
     fn read_secret(&mut self, key: &str, value: &Value, secret: &str, into: &mut Dict) {
         let Some(path) = value.as_str() else {
             return self.add_problem(
@@ -191,10 +199,13 @@ impl Layer {
         };
         match (self.read)(&self.path(path)) {
             Ok(text) => {
+                // Keys are checked in alphabetical order, so a direct `dsn` is already stored. The file's text replaces it, and
+                // the key is recorded so that the operator can be told.
                 let direct = into.insert(secret.to_owned(), text.trim_end().into());
                 let key = direct.and(key.strip_suffix("_file"));
                 self.overridden_secrets.extend(key.map(str::to_owned));
             }
+            // This looks like a URL or a connection string. It is probably the secret itself, so it must not be shown.
             Err(_) if path.contains("://") || path.contains('=') => {
                 let what =
                     format!("must be the path of a file; to set the secret itself, use {secret}");
@@ -206,7 +217,8 @@ impl Layer {
 
     fn report_unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
         let hint = self.source_syntax.hint(name, fields, &self::fields());
-        // Strings are never shown, because one may be a secret under a mistyped key.
+        // Strings are never shown, because one may be a secret under a mistyped key. For the same reason, numbers and booleans
+        // are shown only in a section that has no secrets.
         let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
         let written = if is_plain && !fields.iter().any(|f| holds_secret(&f.shape)) {
             shown(key, value)
@@ -328,6 +340,8 @@ fn from_pairs(
     load_pairs(Layer::new(name, source_syntax, read), pairs, &fields())
 }
 
+/// Fills a layer from dotted keys and their texts, and checks it. The value of an option that takes a text stays a string, even
+/// if it looks like a number. Other values are parsed as TOML.
 fn load_pairs(
     mut layer: Layer,
     pairs: impl Iterator<Item = (String, String)>,
@@ -459,6 +473,8 @@ fn insert(values: &mut Dict, path: &[&str], value: Value) -> bool {
     }
 }
 
+/// Whether `values` sets this dotted key or something below it. A list counts as setting every key below it, because merging
+/// replaces a list as a whole: none of its entries can come from an earlier layer.
 fn contains_key(values: &Dict, key: &str) -> bool {
     let (first, rest) = match key.split_once('.') {
         Some((first, rest)) => (first, Some(rest)),

@@ -1,5 +1,13 @@
 //! The periodic task for components. It starts outgoing connections, and returns expired stanzas for disconnected components to
 //! their senders.
+//!
+//! A `Gateway` is the state of one component: its connections and its queues, which are called *lines*. A component can have
+//! several connections, so its stanzas are hashed into *shares*, each of which is assigned to one connection. A `Line` holds the
+//! stanzas from one local domain to one of the component's domains, either of one share or in answer to one connection's
+//! requests. It is *unassigned* while it has stanzas to send but no connection that would take them.
+//!
+//! The *outbox* is the database table of messages that a component has not confirmed yet. Those messages have an `outbox_seq`,
+//! and wait up to `federation.message_seconds`. All other stanzas exist only in memory, and wait only for `RECONNECT_GRACE`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +23,7 @@ use crate::{Shared, connecting};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs the periodic work and the cleanup of the outbox until the server stops.
+/// Until the server stops, runs the periodic work and deletes confirmed or bounced messages from the outbox.
 pub async fn maintain(shared: Arc<Shared>) {
     tokio::select! {
         () = shared.pending_deletes.run(&*shared.parts.storage) => {}
@@ -37,8 +45,11 @@ async fn poll_gateways(shared: &Arc<Shared>) {
         connecting::begin(shared, &now);
         let gateways = shared.gateways.lock().clone();
         for (name, gateway) in gateways {
+            // `component` also finds a component by its additional domains, but a gateway belongs to its main name. The result is
+            // `None` if a reload has removed or renamed the component.
             let component = now.component(&name).filter(|one| one.name == name);
             shared.expire(&now, component, &gateway).await;
+            // This drops the idle lines, and returns true if neither lines nor connections are left.
             let is_idle = gateway.forget_idle();
             if is_idle && component.is_none() {
                 shared.gateways.lock().remove(&name);
@@ -48,6 +59,8 @@ async fn poll_gateways(shared: &Arc<Shared>) {
 }
 
 impl Shared {
+    /// Bounces the stanzas that have waited too long in unassigned lines. If the component is no longer configured, it closes its
+    /// connections and bounces all waiting stanzas instead.
     async fn expire(
         &self,
         config: &Config,
@@ -69,6 +82,7 @@ impl Shared {
             .text("the component is not connected");
         let max_age = Duration::from_secs(config.federation.message_seconds.into());
         for line in gateway.unassigned_lines(component) {
+            // Only stanzas in memory can be bounced, and no connection loads the stored ones of this line.
             self.read_outbox(config, component, &line).await;
             let has_expired = |is_stored: bool, age: Duration| {
                 if is_stored {
@@ -101,7 +115,8 @@ impl Shared {
         .await;
     }
 
-    /// Loads messages from the outbox in the database: those that did not fit into memory, or were left before a restart.
+    /// Loads a page of a line's messages from the outbox: those that did not fit into memory, or were left before a restart. Does
+    /// nothing if the outbox has no more for the line, or if its queue is more than half full.
     pub(crate) async fn read_outbox(
         &self,
         config: &Config,
@@ -120,6 +135,8 @@ impl Shared {
         )
         .await
         {
+            // The outbox is read by pair of domains, so the page can include messages of other shares. Their own lines load
+            // those.
             let found = page.found.into_iter();
             let matching = found.filter(|one| line.has(component, one)).collect();
             line.queue.refill(matching, page.next, page.complete);

@@ -2,7 +2,12 @@
 //! or domains) move to another member, their new *home*. A *run* is one process of a member, a *mirror* is a backup of another
 //! member's session, and a *seat* is a session's record of a room that it has joined.
 //!
-//! `Slot::KEEPER` is the slot for what a cluster has only once, such as components. Its home is the *keeper*.
+//! A *view* is the table of which run is the home of each slot. `Slot::KEEPER` is the slot for what a cluster has only once, such
+//! as components, and its home is the *keeper*. The home of a remote domain's slot has the outgoing streams to that domain.
+//!
+//! A room sends its stanzas directly to the members that have its occupants' sessions. When the room or a session moves, the
+//! session's member therefore reports the seat to the room in a `Back` message. That message has the last position in the room's
+//! archive that the session has received, so that the room can continue from there.
 
 mod groups;
 mod handlers;
@@ -75,7 +80,7 @@ impl MessageHandler for Dispatcher {
     fn pushed(&self, run: Run, key: u64, push: &Push) {
         let session = self.parts.sessions.take_push(run, key, push);
         let peers = &self.parts.sessions.peers;
-        // Count the traffic between members once, although several sessions may get the stanza.
+        // One stanza can be pushed to several sessions. Only the first push counts as traffic between members.
         if push.is_first
             && !peers.is_own(run)
             && let Some((session, from)) = session.as_ref().zip(push.stanza.from())
@@ -83,8 +88,9 @@ impl MessageHandler for Dispatcher {
             let bytes = push.stanza.as_bytes().len();
             peers.count_pushed(from.domain(), session.bare.domain(), bytes);
         }
-        // If the stanza ends the session's stay in a room, forget the session's directed presence to the room. A room does that
-        // itself for sessions on its own member.
+        // Joining a room is recorded in the session as directed presence to the room. If the room answers the session's own
+        // request (`Origin::Answer`) with unavailable presence, the session has left, so that record is removed. A room removes
+        // it itself for sessions on its own member.
         if let Some((session, from)) = session.zip(push.stanza.from())
             && origin(push) == Some(Origin::Answer)
             && is_unavailable_presence(&push.stanza)
@@ -94,10 +100,11 @@ impl MessageHandler for Dispatcher {
         }
     }
 
-    /// Repairs this member's state when slots get a new home or runs die. Returns the `Back` messages that ask rooms to continue
-    /// sending to local sessions, which the rooms' homes must receive before all others.
+    /// Repairs this member's state when slots get a new home or runs die. Returns the `Back` messages for the seats whose room or
+    /// session has moved, each with the room's slot. The rooms' homes must receive them before all other messages.
     fn moved(&self, moved_slots: &Slots, dead_runs: &[Run]) -> Vec<(Slot, messages::Back)> {
         let sessions = &self.parts.sessions;
+        // This is called before the new view is published, so the current view still has the previous homes.
         let old_view = sessions.peers.views().map(|views| views.borrow().clone());
         let old_view = old_view.unwrap_or_default();
         let is_failed = |slot: &Slot| dead_runs.contains(&old_view.home(*slot));
@@ -112,8 +119,8 @@ impl MessageHandler for Dispatcher {
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
             self.repeat_presence(&failed_slots);
-            // A room's home may have died before it requested the push notifications for its last messages. The set names only
-            // newly taken slots; those that are already served here are always checked.
+            // A room's home may have stored that push notifications are due, and died before it told this member. `recover` looks
+            // for them in the slots that are already served here, and in the newly taken slots of its argument, here none.
             self.parts.presence.push.recover(Slots::new());
             let (mirrors, dead_runs) = (self.mirrors.clone(), dead_runs.to_vec());
             tasks::spawn(async move {
@@ -125,9 +132,9 @@ impl MessageHandler for Dispatcher {
         if moved_slots.is_empty() {
             return Vec::new();
         }
-        // Drop the mirrors of dead runs for the moved slots. The new homes have restored what they could, and mirrors left here
-        // could later bring back sessions that have ended.
-        // `mailboxes` is `None` for a run that has died earlier.
+        // Drop the mirrors of dead runs for the moved slots: `inherit` removes them, and its result is not needed. The new homes
+        // have restored what they could, and mirrors left here could later bring back sessions that have ended. Runs that died
+        // before this change count too, and are recognised by having no `mailboxes`.
         let is_dead = |run| dead_runs.contains(&run) || sessions.peers.mailboxes(run).is_none();
         drop(self.mirrors.inherit(is_dead, moved_slots));
         self.seats(|room, session_slot| {
@@ -173,16 +180,16 @@ impl Dispatcher {
             .collect();
         // The previous keeper, if it has just been replaced.
         let old_keeper = (moved_slots.contains(&Slot::KEEPER)).then(|| old_view.home(Slot::KEEPER));
-        // The streams to a slot's domains have ended if its old home has failed, did not exist, or was the replaced keeper.
-        // Presence on those streams may be lost, which is recorded as an outage.
+        // The streams to a slot's domains count as ended if its old home has failed, did not exist, or was the previous keeper,
+        // which is replaced only when it exits. Presence on those streams may be lost, which is recorded as an outage.
         let has_ended = |slot: &Slot| {
             let home = old_view.home(*slot);
             failed_outbound.contains(slot) || home == NOBODY || old_keeper == Some(home)
         };
         let moved = Slot::of_domains().filter(|slot| moved_slots.contains(slot));
         self.parts.presence.on_outage_in(moved.filter(has_ended));
-        // Stanzas that the failed home had queued are lost, both for local users in remote rooms and for remote users (visitors)
-        // in local rooms.
+        // Stanzas that the failed home had queued are lost. Local sessions in remote rooms may have missed some, and so may
+        // remote users (visitors) in local rooms.
         if !failed_outbound.is_empty() {
             let sessions = &self.parts.sessions;
             let is_affected =
@@ -198,6 +205,8 @@ impl Dispatcher {
     }
 
     /// The messages that report local sessions' seats to their rooms. `is_wanted` receives the slots of the room and the session.
+    /// A seat is left out unless the session `needs` the room's traffic now. It always does in a room that it has joined, but not
+    /// always in one that it only subscribes to (MUC/Sub), for example while it is disconnected and can catch up later.
     fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, messages::Back)> {
         let (sessions, mut reports) = (&self.parts.sessions, Vec::new());
         for session in sessions.all() {
@@ -225,6 +234,7 @@ impl Dispatcher {
     /// at `position`.
     fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
         let sessions = &self.parts.sessions;
+        // The room knows the session from a description that this member sent, which also registered it under `key`.
         let Some(session) = sessions.remote_sessions.described_session(key) else {
             return;
         };

@@ -1,7 +1,13 @@
 //! Sends a subscriber's session the messages that it has missed, from the room's archive and before any newer ones.
 //!
-//! Such a session is a *follower*, and `key` is its id. A message is *announced* once the room has broadcast it, which happens
-//! after its commit. *Markers* are messages that only report that another one was received or read.
+//! Such a session is a *follower*, and `key` is its id. Its `position` is the place in the room's archive up to which it has been
+//! sent everything. A message is *announced* once the room has broadcast it, which happens after its commit, and the room's *live
+//! position* is that of the last announced message. *Markers* are messages that only report that another one was received or
+//! read.
+//!
+//! While a follower is behind the live position, it gets no live messages. `replay` reads one page in the background, so that the
+//! room does not wait for the database. The page comes back as a job for the room's task, where `send_page` sends it and calls
+//! `replay` again, until the follower has caught up.
 
 use std::time::Duration;
 
@@ -30,8 +36,9 @@ const SEARCH_BYTES_MAX: u64 = 1024 * 1024;
 /// The result of one read for a follower.
 pub struct Page {
     room: AccountId,
-    /// The follower's position and the room's when the read was started.
+    /// The follower's position when the read was started.
     after: i64,
+    /// The room's live position when the read was started.
     announced: i64,
     /// `None` if the database failed.
     missed: Option<MissedPage>,
@@ -76,7 +83,8 @@ impl Task {
         });
     }
 
-    /// Sends a follower the page that was read for it, except the rows that the room has not announced yet.
+    /// Sends a follower the page that was read for it. Rows that the room has not announced yet are left out, because the
+    /// follower would get them again from the broadcast.
     pub(super) async fn send_page(&mut self, key: u64, page: Page) {
         let (RoomState::Room(room), Some(follower)) = (&self.state, self.followers.get_mut(&key))
         else {
@@ -90,16 +98,17 @@ impl Task {
             return self.replay(key, RETRY_DELAY);
         };
         let live = room.live_position().position;
-        // Messages up to `floor` may have been deleted.
+        // Messages up to `floor` may have been deleted, so a follower that was before it may have missed some for good.
         if missed.floor.0 > page.after {
             self.shared.report_gap(&follower.handle);
         }
         if room.occupants.key_of(key).is_some() {
-            // It has joined meanwhile, and chosen its history like any occupant.
+            // The session has joined the room meanwhile, and has chosen its history like any occupant, so the replay ends.
             follower.position = live;
             return self.replay(key, Duration::ZERO);
         }
-        // There is nothing to send up to the position that the room had when the read started.
+        // If the page has no announced row, the missed messages no longer exist, and the follower skips them. It skips only to
+        // `page.announced` and not to `live`, because messages that were announced during the read may be missing from the page.
         if missed.rows.first().is_none_or(|row| row.pos.0 > live) {
             follower.position = page.announced;
         }
@@ -113,6 +122,7 @@ impl Task {
                     self.followers.remove(&key);
                     return;
                 }
+                // Both mean that the row cannot be queued now. The position has not moved, so the next page has it again.
                 Err(Refused::Full | Refused::Owed) => break,
             }
         }
@@ -127,7 +137,8 @@ impl Task {
 }
 
 impl Shared {
-    /// The position just before a room's newest `limit` messages, or `after` if that is later. Markers do not count.
+    /// Where a replay starts, if it is to have at most `limit` messages apart from markers: the position just before the newest
+    /// `limit` of them, or `after` if that is later.
     pub(super) async fn limit_replay(
         &self,
         room: AccountId,
@@ -139,6 +150,8 @@ impl Shared {
         if with_markers == after {
             return Ok(after);
         }
+        // Search backwards for one message more than the limit. The page is in ascending order, so its first row is then the
+        // newest message that is not replayed.
         let filter = ArchiveFilter {
             after: Some(after),
             ..ArchiveFilter::default()
@@ -152,8 +165,10 @@ impl Shared {
         };
         let found = without_markers::query(&*self.storage, room, &filter, newest).await;
         Ok(match found {
+            // The search has reached `after` within the limit, so everything is replayed.
             Ok(page) if page.complete && page.rows.len() <= limit as usize => after,
-            // Start after the oldest row found. If the size limit ended the search early, the estimate may be further back.
+            // Start after the oldest row found. If `SEARCH_BYTES_MAX` ended the search early, that row can be newer than the
+            // estimate, which is then the better start.
             Ok(page) => page
                 .rows
                 .first()

@@ -3,10 +3,16 @@
 //!
 //! A group's *successor* is the listed group with largely the same people, such as 6a for last year's 5a. With a successor, a
 //! group keeps its name (`Update`) or changes it (`Rename`). Without one, it gives up its name if other people are listed under
-//! it (`Retire`). These three kinds are *proposed*. A list need not cover the whole host, so the other two must be confirmed by
-//! name: only some of the group's members are listed, elsewhere (`Unlisted`), or none is (`Absent`).
+//! it (`Retire`). Otherwise some of its members are listed in other groups or in none (`Unlisted`), or none of them has a row
+//! (`Absent`). A group whose members come from the host's directory (`from_directory`) is never changed.
 //!
 //! A *leaver* is an enabled account that the list lacks or marks as disabled. If it is confirmed, the import disables it.
+//!
+//! `Update`, `Rename` and `Retire` are *proposed*, and so are some leavers (the method `leavers` says which). `accepts_proposal`
+//! means that all proposed changes count as confirmed: the administrator has set `confirm_proposed`, or this is a dry run that
+//! confirms nothing by name. A list need not cover the whole host, so other changes must be confirmed by name. `confirm_groups`
+//! takes the names of groups. `confirm_leavers` takes accounts, and also the names of `Absent` groups, which stand for their
+//! members.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -33,8 +39,9 @@ struct Matching<'a> {
     is_confirmed: Vec<bool>,
 }
 
-/// Renames `groups` and removes their members as far as that is confirmed. It takes administrators' rows out of `sheet`, and
-/// the groups that nobody may join. The result has only the group changes, the leavers and the possible namesakes.
+/// Renames `groups` and removes their members, as far as those changes are confirmed. Adding members is left to the caller, so
+/// this also edits `sheet`: it drops the administrators' rows, and removes from the other rows the groups that nobody may join
+/// (see `blocked_names`). Only the group changes, the leavers and the possible namesakes of the result are filled in.
 pub(super) fn apply(
     input: &UserImport,
     accounts: &HostAccounts,
@@ -132,8 +139,9 @@ impl<'a> Matching<'a> {
             };
             let is_named = to_confirm.remove(&group.name);
             matching.is_confirmed.push(match kind {
-                // This needs `confirm_leavers`, not `confirm_groups`. An `Unlisted` group is `Absent` after its change, and
-                // repeating that import must not disable its remaining members.
+                // An `Absent` group is confirmed through `confirm_leavers`, because confirming it disables its members.
+                // `confirm_groups` must not do that: an `Unlisted` group is `Absent` once its listed members have left, so
+                // repeating the same import would disable those who remain.
                 GroupChangeKind::Absent => confirmed_leavers.contains(&group.name),
                 _ => is_named || (kind.is_proposed() && input.accepts_proposal()),
             });
@@ -152,8 +160,9 @@ impl<'a> Matching<'a> {
         self.memberships.get(account).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether a row might be another person with the account's name. It was matched only by name and is listed in a new group,
-    /// and the account either leaves one of its groups, or has none but has been used.
+    /// Whether a row might be a *namesake*: another person with the same name as the account's owner. That is suspected if the
+    /// row was matched only by name and is listed in a group that continues none of the account's groups. In addition, the
+    /// account must either leave one of its groups, or have no group although it has been used.
     fn may_be_namesake(&self, person: &Person) -> bool {
         let Some(info) = self
             .accounts
@@ -171,12 +180,13 @@ impl<'a> Matching<'a> {
         let staying_in = successors
             .filter(|name| self.listed[*name].contains(&person.account))
             .count();
-        // An unused account without a group can be left from an interrupted import.
+        // An interrupted import can leave behind an unused account without a group, which is no reason for suspicion.
         let is_used = info.last_login.is_some() || info.last_seen.is_some();
         staying_in < person.groups.len() && (staying_in < own.len() || (own.is_empty() && is_used))
     }
 
-    /// The enabled accounts that have no row, or a disabled one.
+    /// The enabled accounts that have no row, or a disabled one, each with whether it is confirmed. Fails if `confirm_leavers`
+    /// has an entry that cannot be a leaver.
     fn leavers(&self, disabled: &[Person], groups: &[Group]) -> Result<Vec<Leaver>, Failure> {
         let disabled_rows: HashSet<&String> =
             disabled.iter().map(|person| &person.account).collect();
@@ -186,6 +196,7 @@ impl<'a> Matching<'a> {
             .iter()
             .map(|one| crate::address::normal_form(one));
         let mut to_confirm: HashSet<String> = to_confirm.collect();
+        // `new` has already handled the names of `Absent` groups. The remaining entries must be accounts.
         for (group, kind) in groups.iter().zip(&self.kinds) {
             if *kind == GroupChangeKind::Absent {
                 to_confirm.remove(&crate::address::normal_form(&group.name));
@@ -243,7 +254,8 @@ impl<'a> Matching<'a> {
         ))
     }
 
-    /// Describes the change of each group, and makes it if it is confirmed.
+    /// Describes the change of each group, and makes it if it is confirmed. `year` goes into the new name of a retired group,
+    /// such as `10a (2027)`.
     fn change_groups(
         &self,
         groups: &mut [Group],
@@ -312,8 +324,9 @@ impl<'a> Matching<'a> {
         changes
     }
 
-    /// Whether a member leaves a group. `listed` are the accounts of the group's successor. Without a successor, only the members
-    /// that have a row leave. `leavers` says for each leaver whether it is confirmed.
+    /// Whether a member leaves a group. `listed` are the accounts of the group's successor, and `leavers` says for each leaver
+    /// whether it is confirmed. A member with a row leaves unless the successor lists it. A member without a row leaves only a
+    /// group that has a successor, and only if its account is already disabled or is a confirmed leaver.
     fn leaves(
         &self,
         member: &String,
@@ -335,7 +348,9 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// The listed groups that nobody may join, because they depend on a group that is not confirmed.
+    /// The names of the groups that nobody may join. If a group's proposed change is not confirmed, both its own name and its
+    /// successor's are blocked. Otherwise next year's 5a would join this year's, or 6a would be created beside the group that
+    /// should get that name. Fails if a confirmed rename needs the name that an unconfirmed group still has.
     fn blocked_names(&self, groups: &[Group]) -> Result<HashSet<String>, Failure> {
         let renamed = groups
             .iter()
