@@ -20,6 +20,7 @@ use crate::waiting::until_within;
 
 /// Ends a test that hangs.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// The labels that select the memory limit in the metrics of limits.
 const MEMORY: &[(&str, &str)] = &[("limit", "memory")];
 const ACCOUNTS: usize = 32;
 
@@ -80,7 +81,8 @@ async fn log_in(server: &Server, user: &str) -> Result<Option<Client>> {
     }
 }
 
-/// Adds sessions until the server has refused half as many as it has. Those would have exceeded its limit.
+/// Adds sessions until the server has refused half as many as it has. If it had accepted those too, it would have exceeded the
+/// cgroup's limit, and the kernel would have killed it.
 async fn overfill(server: &Server, users: &[String], clients: &mut Vec<Client>) -> Result<()> {
     let mut refused = 0;
     while refused <= clients.len() / 2 {
@@ -153,6 +155,8 @@ async fn a_full_cgroup_refuses_logins_until_sessions_leave_as_root() -> Result<(
     chat(&mut clients).await
 }
 
+/// With a limit of 1,000 bytes, the server is always full. Even then it lets 100 connections wait for their login, because
+/// resumptions and administrators need them. It refuses the rest.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_server_limits_the_logins_in_progress() -> Result<()> {
     let server = Server::start(Kind::Eider, "limits.memory_bytes = 1000")?;
@@ -212,8 +216,11 @@ async fn a_full_cluster_alerts_and_takes_over_the_sessions_of_a_failed_member() 
     until_within(TIMEOUT, "the alert begins", has_alert).await?;
     let values = Values::parse(None, &survivor.metrics().await?);
     let value = |name, labels| values.get(name, labels).context(name);
+    // The metric predicts a member's memory use after a failure, in percent. Two survivors then carry the load of three members,
+    // so it is 150% of the current share.
     let expected = 150.0 * value("eider_limit_used", MEMORY)? / value("eider_limit_max", MEMORY)?;
     ensure!((value("eider_cluster_failover_memory_percent", &[])? - expected).abs() <= 1.0);
+    // A full member refuses a new session. It must still take over and resume an existing one, as the rest of the test shows.
     ensure!(log_in(survivor, "anna").await?.is_none());
 
     cluster.members[home].kill();

@@ -1,4 +1,11 @@
-//! Encodes and decodes requests between members.
+//! Encodes and decodes requests between members. A request is one byte for its kind, followed by its fields.
+//!
+//! A byte string has its length in front (`bytes`), unless that length is fixed (`raw` and `array`). `put_id` and `maybe_id`
+//! write and read log IDs, which consist of a term, a leader and an index; `maybe_id` reads an optional one.
+//!
+//! The decoder does not trust the sender. `term_or_index` reads a variable-length integer, and rejects a value so large that
+//! later arithmetic could overflow. It is therefore also used for a snapshot's length and offsets. `part` reads a byte string of
+//! limited length as a slice of `whole`, the received buffer. The text passed to each read names the field in error messages.
 
 use bytes::Bytes;
 
@@ -11,12 +18,14 @@ use crate::link::messages::Request;
 use crate::log::Entry;
 use crate::snapshot::file::META_BYTES;
 
-/// Minimum encoded sizes, which limit the count that a request can claim. An entry has a term (1 byte), a leader (8), an index
-/// (1) and a length (1).
+/// The smallest encoded entry: a term (1 byte), a leader (8), an index (1) and a length (1). A request is rejected if it claims
+/// more entries than its remaining bytes could hold, so a short request cannot cause a large allocation.
 const MIN_ENTRY_BYTES: usize = 11;
+/// The same for a proposal, which has at least three variable-length integers and one byte for its operation.
 const MIN_PROPOSAL_BYTES: usize = 4;
 
-/// Appends the encoded request to `head`. Fails with `TooLarge` if it does not fit in a frame.
+/// Appends the encoded request to `head`, which holds the frame's header and the request's number. Fails with `TooLarge` if they
+/// do not fit in a frame together.
 pub(in crate::link) fn encode_request(request: &Request, head: Vec<u8>) -> Result<Vec<u8>, Error> {
     let mut to = Writer::with_buffer(head, FRAME_BYTES);
     put_request(&mut to, request);
@@ -158,6 +167,7 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
             vote: vote(from)?,
             id: from.array("snapshot id")?,
             bytes: term_or_index(from, "snapshot length")?,
+            // This is the snapshot's Raft metadata, which is stored beside the state itself.
             meta: part(from, whole, META_BYTES, "what lies beside a state")?,
         },
         12 => Request::SnapshotChunk {
@@ -180,6 +190,7 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
         },
         other => return Err(unknown("request", other)),
     };
+    // Any bytes after the last field are an error.
     from.clone().finish("request")?;
     Ok(request)
 }

@@ -1,9 +1,14 @@
-//! The reference model. It tracks every log and all commits, and applies committed entries to its
-//! own state. Each event that a member reports is checked against it immediately.
+//! The reference model. It tracks every log and all commits, and applies committed entries to its own state. Each event that a
+//! member reports is checked against it immediately. `reporter` is the member whose event is checked.
 //!
-//! `reporter` is the member whose event is checked. A *revision* numbers each change of the store. A *run* is one
-//! process of a member, identified by its *incarnation*. It is *dead* once the cluster has committed its end, for
-//! example after its lease expired.
+//! A log shrinks in two ways. A *truncation* removes its newest entries, because they conflict with the leader's log or snapshot.
+//! A *purge* removes its oldest entries, because a snapshot covers them. A purged entry still counts as one that the member has.
+//!
+//! A `Vote` is a term and a candidate (`node`). It is *committed* once that candidate has won the election. A `LogId` names the
+//! entry's index, and the term and the leader that created it.
+//!
+//! A *revision* numbers each change of the store. A *run* is one process of a member, identified by its *incarnation*. It is
+//! *dead* once the cluster has committed its end, for example after its lease expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -50,13 +55,13 @@ struct Member {
     durable: Option<LogId>,
     committed: Option<u64>,
     applied: Option<u64>,
-    /// A committed entry that was truncated before a snapshot install. A purge up to it must
-    /// follow.
+    /// The newest committed entry that the last truncation removed. A purge up to it must follow; see `check_purge_follows`.
     truncated_commit: Option<LogId>,
     /// The term that it leads, or last led in this run.
     led_term: Option<u64>,
     down_since: Option<Instant>,
-    /// The revisions before and after each snapshot installed in this run.
+    /// The revisions before and after each snapshot installed in this run. The member did not apply the changes between them one
+    /// by one, which `came_in_snapshot` tells other checks.
     installs: Vec<(Revision, Revision)>,
 }
 
@@ -92,7 +97,7 @@ pub struct Model {
     /// Every membership that was ever in a log. `memberships` has the committed ones.
     proposed: Vec<(LogId, Membership)>,
     pub memberships: Vec<(u64, Membership)>,
-    /// The number of voters in the last non-joint membership.
+    /// The number of voters in the last membership that was not joint, that is, not a transition between two sets of voters.
     stable_voter_count: usize,
     learner_since: BTreeMap<u64, Instant>,
     rules: MembershipRules,
@@ -245,6 +250,7 @@ impl Model {
                 let before = self.members[reporter].applied;
                 let revision = |index: u64| self.revisions.get(index as usize).copied();
                 let from = before.and_then(revision).unwrap_or(Revision(0));
+                // The revision is unknown only if the entry is not committed, and then `check_hash` below reports the violation.
                 let upto = revision(id.index).unwrap_or(Revision(u64::MAX));
                 self.members[reporter].installs.push((from, upto));
                 ensure(before < Some(id.index), || {
@@ -256,9 +262,12 @@ impl Model {
         }
     }
 
-    /// Checks that a purge follows if committed entries were truncated. A log that conflicts with a
-    /// snapshot is truncated to its commit index before the install. That is safe, because the
-    /// snapshot has been on disk since it was received.
+    /// Checks that a purge follows if committed entries were truncated.
+    ///
+    /// Before a member installs a snapshot that conflicts with its log, it truncates the log to its own commit index. That index
+    /// may lag, so entries that others have committed can be removed. This is safe only because the snapshot contains them, and
+    /// has been on disk since it was received. The member must therefore purge up to those entries, or restart with them purged,
+    /// before it reports any other change of its log or its vote. Progress of earlier work may still be reported in between.
     fn check_purge_follows(&mut self, reporter: MemberIndex, what: &MemberEvent<'_>) -> Checked {
         let member = &mut self.members[reporter];
         let Some(truncated) = member.truncated_commit else {
@@ -356,6 +365,7 @@ impl Model {
         })
     }
 
+    /// Records that a member has removed its entries from the index `since` on.
     fn record_truncation(&mut self, reporter: MemberIndex, since: u64) -> Checked {
         self.truncations += 1;
         let member = &mut self.members[reporter];
@@ -367,11 +377,13 @@ impl Model {
             .find(|id| committed.get(&id.index) == Some(id));
         member.truncated_commit = lost_commit;
         if member.durable.is_some_and(|last| last.index >= since) {
+            // A removed entry that is committed stays durable, because it must be in the snapshot that is about to be installed.
             member.durable = lost_commit.or(member.last());
         }
         Ok(())
     }
 
+    /// Records that a snapshot has replaced the entries up to `upto`, and checks that this entry is committed.
     fn record_purge(&mut self, reporter: MemberIndex, upto: LogId) -> Checked {
         self.purges += 1;
         let known = self.committed.get(&upto.index);
@@ -380,10 +392,13 @@ impl Model {
         })?;
         let member = &mut self.members[reporter];
         if member.log.get(&upto.index) == Some(&upto) {
+            // The log agrees with the snapshot, so the later entries stay.
             member.log = member.log.split_off(&(upto.index + 1));
         } else if member.purged.is_none_or(|purged| purged.index < upto.index) {
+            // The snapshot is ahead of the log or conflicts with it, so it replaces the whole log.
             member.log.clear();
         } else {
+            // An earlier purge has already covered these entries.
             return Ok(());
         }
         member.purged = Some(upto);
@@ -415,7 +430,8 @@ impl Model {
             format!("{} was elected twice in term {}", vote.node, vote.term)
         })?;
         self.check_election(reporter, vote)?;
-        // A candidate that was paused may lack entries that a later leader has committed since.
+        // A leader must have every entry that was committed in an earlier term. Later terms are exempt, because a candidate that
+        // was paused may learn of its victory after a later leader has committed more.
         let mut commits = self.committed.values().zip(&self.commit_terms);
         let missing = commits.find(|(id, term)| **term < vote.term && !self.has(reporter, **id));
         ensure(missing.is_none(), || {
@@ -427,8 +443,10 @@ impl Model {
         self.members[reporter].has(id)
     }
 
+    /// Records that a member considers its log committed up to `upto`, and checks that all members agree on those entries.
     fn commit(&mut self, reporter: MemberIndex, upto: LogId) -> Checked {
-        // An entry of an earlier term is committed by the leader that `reporter` follows, or by one before it.
+        // An entry can be committed in a later term than its own. The model does not see in which, but it cannot be later than
+        // the term of the reporter's vote.
         let term = self.members[reporter]
             .vote
             .map_or(upto.term, |vote| vote.term);
@@ -453,8 +471,7 @@ impl Model {
         })
     }
 
-    /// Records an entry that was committed in term `commit_term` or earlier. Every later leader must have
-    /// it.
+    /// Records an entry that was committed in term `commit_term` or earlier. Every later leader must have it.
     fn commit_one(&mut self, id: LogId, commit_term: u64) -> Checked {
         match self.committed.get(&id.index) {
             Some(known) if *known == id => return Ok(()),
@@ -480,6 +497,7 @@ impl Model {
         self.check_durable_on_quorum(id)
     }
 
+    /// Applies a committed entry to the model's state. For an entry without proposals, `pass` only advances the state's index.
     fn apply(&mut self, index: u64, body: &Bytes) -> Checked {
         let describe = |error: &dyn std::fmt::Display| format!("entry {index}: {error}");
         match body.first().copied() {

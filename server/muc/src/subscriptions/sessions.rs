@@ -1,12 +1,16 @@
 //! Connects sessions to the rooms that their account is subscribed to. This runs on the server that has the session.
 //!
-//! A session keeps a [`Seat`] for each subscription, with the last message that it has received. It reports that position to the
-//! room as an occupant does after a failover (`rejoin.rs`), and drops any message that it gets twice. Rooms therefore store
-//! nothing about these sessions.
+//! A session keeps a [`Seat`] for each subscription, with the last message that it has received. It *reports* that position to
+//! the room, as an occupant does after a failover (`rejoin.rs`). The room then sends it the messages that it has missed (the
+//! *replay*), followed by new events. The session drops any message that it gets twice. Rooms therefore store nothing about these
+//! sessions.
 //!
 //! Progress is measured in positions of the room's archive. A seat starts at `since`, and `heard` is the last message queued for
-//! the client. In a stored membership, `last` is the room's newest message, `floor` the newest deleted one, and `delivered` the
-//! last that the account is known to have received. The *replay* sends a session the messages that it has missed.
+//! the client; its `position` is the greater of the two. In a stored membership, `last` is the room's newest message, `floor` the
+//! newest deleted one, and `delivered` the last that the account is known to have received. In its subscription, `after` is where
+//! the archive ended when the account subscribed to messages, and `nodes` are the kinds of events that it wants.
+//!
+//! A session's seats are updated and reported under its `subscriptions_lock`, so that rooms get the reports in order.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -113,7 +117,9 @@ impl Shared {
             .collect())
     }
 
-    /// Where the replay starts for a session that has received everything up to `received`, and whether it leaves nothing out.
+    /// Where the replay starts for a session that has received everything up to `received`, and whether it leaves nothing out. It
+    /// leaves out messages that have been deleted, and all but the newest `rooms.replay_messages`. Messages from before the
+    /// subscription do not count as left out.
     async fn replay_start(
         &self,
         room: &BareJid,
@@ -180,6 +186,7 @@ impl Shared {
                     address: room.to_jid(),
                     since: start.0,
                     heard: 0,
+                    // The session's copy on another member (its mirror) does not have this seat yet.
                     is_mirrored: false,
                     subscription,
                 });
@@ -269,6 +276,8 @@ impl Rooms {
         seats.retain(|seat| session.needs(seat));
         for seat in seats {
             let (position, address) = (seat.position(), seat.address);
+            // The guard keeps the room on this member during the call. Without a guard, `enter` returns the slot to whose home
+            // the report must be sent. `Back` is that report, and `describe` lets the other member send stanzas to the session.
             match sessions.peers.enter(&address) {
                 Ok(_slot_guard) => self.report_rejoin(session.clone(), address, position).await,
                 Err(slot) => {
@@ -387,8 +396,9 @@ impl Rooms {
         session: &SessionHandle,
         unacknowledged: &[Stanza],
     ) -> BoxFuture<'static, ()> {
-        // For each room, the position of the oldest unacknowledged message. A stanza-id encodes its room and position, and in
-        // reverse order the oldest one overwrites the others.
+        // For each room, find the position of the oldest unacknowledged message. `sub::unwrap` takes the room's message out of a
+        // subscription's event, and `locate` decodes its stanza-id into the room's id and the position. The stanzas are read
+        // newest first, so that the oldest one overwrites the others.
         let mut first_missing: HashMap<AccountId, i64> = HashMap::new();
         for stanza in unacknowledged.iter().rev() {
             let message = sub::unwrap(stanza).unwrap_or_else(|| stanza.clone());
@@ -397,6 +407,8 @@ impl Rooms {
                 .and_then(|from| stanza_id::id_by(&message, from.bare_str()));
             first_missing.extend(id.and_then(|id| self.0.ids.messages.locate(&id)));
         }
+        // The client has received the messages that were queued for it, up to just before the first unacknowledged one. Nothing
+        // is stored for a seat that has not got past its start.
         let progress = |seat: Seat| {
             let room = AccountId(seat.subscription?.room);
             let position = first_missing
@@ -425,7 +437,8 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) {
         let (rooms, room) = (Rooms(self.shared.clone()), self.jid.clone());
-        // A job with a reply is finished only when the reply has been sent, so its notification moves to the background task.
+        // `done` signals that the room's job has finished. A job with a reply is finished only when the reply has been sent, so
+        // the background task takes `done` over.
         let done = done.take_if(|_| reply.is_some());
         let work = async move {
             let by = reply.as_ref().map_or(0, |(to, _)| to.key);

@@ -1,4 +1,14 @@
-//! The handlers of messages from other cluster members about rooms and their subscribers. `handlers.rs` explains the parameters.
+//! The handlers of messages from other cluster members about rooms and their subscribers (MUC/Sub).
+//!
+//! `home` gives access to this member's services, and `source.run` is the process that sent the message. `receipt` sends the
+//! reply: `done` an empty one, and `answer` a value. A receipt that is dropped reports a failure.
+//!
+//! Most handlers only queue work for a room or update a session. Those that wait for a result use `spawn_handler`, so that they
+//! delay neither later messages nor the move of a slot. It replies with the result of the work, or reports a failure if that is
+//! `None`.
+//!
+//! A session on the sending member is described by `who`, from which `guest` gets its local stand-in. A `key` is the number that
+//! identifies a session.
 
 use std::sync::Arc;
 
@@ -8,6 +18,7 @@ use eider_core::sessions::mailbox::Gap;
 use super::Dispatcher;
 use super::handlers::spawn_handler;
 
+/// An account's subscription to a room has changed, so its sessions on this member must start or stop following the room.
 impl Handle<Dispatcher> for messages::SubscriptionChanged {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms().clone();
@@ -27,7 +38,8 @@ impl Handle<Dispatcher> for messages::Unfollow {
     }
 }
 
-/// The local session `key` of a subscriber has missed messages that their room no longer has.
+/// The local session `key` of a subscriber has missed messages that their room no longer has. The loss is recorded as a *gap*, so
+/// that the session does not continue as if it had received everything. A session that has ended needs no record.
 impl Handle<Dispatcher> for messages::ReplayFailed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(session) = home
@@ -54,7 +66,8 @@ impl Handle<Dispatcher> for messages::Back {
     }
 }
 
-/// A session has become inactive, or wants all traffic of a room again.
+/// A session has become inactive, or wants all traffic of a room again (XEP-0352). `who` carries its new state to the stand-in.
+/// If it is active again, the room sends the presence that it has held back.
 impl Handle<Dispatcher> for messages::Awake {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let remote = home.parts.sessions.guest(source.run, self.who);
@@ -78,12 +91,15 @@ impl Handle<Dispatcher> for messages::RoomOrder {
     }
 }
 
+/// A room search asks for a service's occupied public rooms on this member, with their numbers of occupants.
 impl Handle<Dispatcher> for messages::OccupantCounts {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         receipt.answer(home.parts.router.rooms().occupant_counts(&self.service));
     }
 }
 
+/// An administrator retracts the next page of one sender's messages in a room. The reply is their number, and the archive
+/// position after which to continue.
 impl Handle<Dispatcher> for messages::RetractPage {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let rooms = home.parts.router.rooms().clone();
@@ -91,6 +107,8 @@ impl Handle<Dispatcher> for messages::RetractPage {
     }
 }
 
+/// A room has admitted the local session `key` as the occupant `address`, when its archive ended at `position`. The session
+/// records that, so that it can tell the room where to continue if one of them gets a new home.
 impl Handle<Dispatcher> for messages::Seated {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         home.seated(source.run, self.key, self.address, self.position);
@@ -98,7 +116,7 @@ impl Handle<Dispatcher> for messages::Seated {
     }
 }
 
-/// A room's stanza did not reach an occupant on a remote server or a component.
+/// A room's stanza did not reach `visitor`, an occupant on a remote server or a component. The room removes that occupant.
 impl Handle<Dispatcher> for messages::Missed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();

@@ -1,8 +1,16 @@
 //! XEP-0313: the message archive on PostgreSQL. An *owner* is an account or a room, and a *position* numbers its rows.
 //!
-//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. The SQL function
-//! `archive_scan(owner, after, before, is_backward, limit, flags)` reads rows. An owner's *placement* (`archive_placement`)
-//! records which of its rows have *moved* to an archive database.
+//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. The owner's
+//! *watermark* records the debts that clients have acknowledged, or *paid*: all up to `acked_up_to`, and the ranges in
+//! `acked_above`. The SQL function `archive_scan(owner, after, before, is_backward, limit, flags)` reads the rows that have those
+//! flags, and `archive_newest(owner)` the newest row.
+//!
+//! An owner's *placement* (`archive_placement`) records which of its older rows have *moved* to an archive database.
+//! `read_archive` reads from both databases, and its `Source` chooses the servers. `Primaries` never uses the read replica,
+//! `Replica` uses it if it is up to date, and `Available` in addition returns only the recent rows if the archive database fails.
+//!
+//! A `Lease` is a connection borrowed from a pool. The pool `login` serves all small queries, and `console` the long operations.
+//! `begin_upkeep` starts a transaction on `console`, and `end` commits it or, after an error, rolls it back.
 
 use async_trait::async_trait;
 use tokio::time::Instant;
@@ -58,6 +66,7 @@ impl Archive for Postgres {
             .map(|tombstone| (tombstone.owner, tombstone.pos))
             .collect();
         let positions = self.writer.commit(commit).await?;
+        // The search index is written in the background. A tombstone replaces the stanza of a retracted message.
         self.indexer.committed(&owners, &positions, tombstones);
         Ok(positions)
     }
@@ -188,12 +197,15 @@ impl Archive for Postgres {
         owners: &[(AccountId, ArchiveRetention)],
     ) -> Result<Vec<AccountId>, Error> {
         let mut lease = self.console.acquire().await?;
+        // The recorded times at which the clock was set back. If that happened across an owner's time limit, `limits` uses the
+        // end of the repeated period instead, so that testing the first row alone misses no expired row.
         let steps = archive_query::clock_steps(&mut lease).await?;
         let ids: Vec<i64> = owners.iter().map(|(owner, _)| owner.0).collect();
         let limits = owners.iter().map(|(_, retention)| retention.limits(&steps));
         let (times, quotas): (Vec<Option<i64>>, Vec<Option<i64>>) = limits.unzip();
-        // An owner is due if its oldest row has expired, if it has a quota and any row, or if its oldest moved row has expired.
-        // `OFFSET 0` keeps the planner from turning the lookup by key into a scan of the table.
+        // An owner is due for `archive_retain` if its oldest row has expired, if it has a quota and any row, or if it still has
+        // moved rows and the oldest has expired. `OFFSET 0` keeps the planner from turning the lookup by key into a scan of the
+        // table.
         let sql = "SELECT owner FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (owner, before, quota)
                    WHERE (SELECT min(at) < before FROM archive_scan(u.owner, 0, $4, false, 1, 1) WHERE before IS NOT NULL)
                    OR (quota IS NOT NULL AND EXISTS (SELECT FROM archive_newest(u.owner)))
@@ -217,6 +229,7 @@ impl Archive for Postgres {
         retention: ArchiveRetention,
         limit: u32,
     ) -> Result<Retained, Error> {
+        // Moved rows are the oldest, so they are deleted first. The main database's turn comes when a call deletes none of them.
         let rows_deleted = self.retain_moved(owner, retention, limit).await?;
         if rows_deleted > 0 {
             return Ok(Retained {
@@ -246,6 +259,8 @@ impl Archive for Postgres {
         let mut lease = self.login.acquire().await?;
         let (all, direction) = (ArchiveFilter::default(), Direction::Backward);
         let mut scan = Scan::new(owner, &all, direction, limit.into());
+        // Scan the sent rows, newest first. `low` and `high` are exclusive positions, and `mask` has the flags that a row must
+        // have.
         scan.low = archive_query::first_at_or_after(&mut lease, owner, not_before).await? - 1;
         (scan.high, scan.mask) = (before.0, RowFlags::OUTGOING);
         let request = PageRequest {
@@ -256,6 +271,7 @@ impl Archive for Postgres {
             count_max: 0,
         };
         let page = archive_query::read_page(&mut lease, &scan, &request).await?;
+        // A page lists its rows oldest first even if it was read backward, but the caller expects the newest first.
         let sent = page.rows.into_iter().rev().map(|row| SentRow {
             pos: row.pos,
             at: row.at,
@@ -293,17 +309,21 @@ impl Archive for Postgres {
     }
 }
 
+/// Deletes up to `limit` of an owner's archived rows in the main database that are older than `retention.not_before`, or that are
+/// not among its newest `retention.rows_max`. A message that no client has acknowledged yet is kept.
 async fn retain(
     lease: &mut Lease,
     owner: AccountId,
     retention: ArchiveRetention,
     limit: u32,
 ) -> Result<Retained, Error> {
-    // A plan for the average owner might sort a large archive in each step, and a custom plan costs time for each partition.
+    // Make the planner read the index in order, because a plan for the average owner might sort a large archive in each step. Use
+    // a generic plan, because planning each statement again costs time for each partition.
     let plans = "SET LOCAL plan_cache_mode = force_generic_plan; SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off";
     lease.script(sqlx::AssertSqlSafe(plans.to_owned())).await?;
-    // Rows below the position `cutoff` are deleted. If the clock was set back across `not_before`, the rows from there up to
-    // `step_end` are not in the order of their times, so each row's own time decides.
+    // Rows below the position `cutoff` are deleted. If the clock was set back across `not_before`, `around` returns the two ends
+    // of the repeated period. Its rows, from `cutoff` up to `step_end`, are not in the order of their times, so each row's own
+    // time decides. Otherwise the two positions are equal.
     let (mut cutoff, mut step_end) = (0, 0);
     let not_before = retention.not_before.unwrap_or_default();
     if retention.not_before.is_some() {
@@ -313,6 +333,7 @@ async fn retain(
         step_end = archive_query::first_at_or_after(lease, owner, last).await?;
     }
     if let Some(rows_max) = retention.rows_max {
+        // Find the newest row that exceeds the quota.
         let sql = "SELECT pos FROM archive WHERE owner = $1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1 OFFSET $2";
         let rows_max = i64::try_from(rows_max).unwrap_or(i64::MAX);
         let row = lease
@@ -326,10 +347,12 @@ async fn retain(
         first: Position(0),
         last: watermark.acked_up_to,
     });
-    // Archived rows below the cutoff, except debts that are not acknowledged. `$3` and `$4` are the acknowledged ranges.
+    // Select the archived rows below the cutoff, except debts that are not acknowledged. `delete_rows` binds the cutoff to `$2`,
+    // and the starts and ends of the acknowledged ranges to `$3` and `$4`.
     let mut condition = "pos < $2 AND flags & 1 = 1 AND (flags & 2 = 0 OR EXISTS
          (SELECT 1 FROM unnest($3::bigint[], $4::bigint[]) r (first, last) WHERE pos BETWEEN r.first AND r.last))"
         .to_owned();
+    // If the clock was set back, extend the cutoff over the repeated period, but delete only the expired rows there.
     let all_deleted_below = cutoff;
     if cutoff < step_end {
         condition.push_str(&format!(" AND (pos < {cutoff} OR at < {})", not_before.0));
@@ -346,6 +369,8 @@ async fn retain(
     .await?;
     if deleted > 0 {
         // The search index would still reveal the words of the deleted rows, and archive databases may have copies of them.
+        // `last` is the highest deleted position. Copies are deleted by position alone, so that must stop before the repeated
+        // period, where some rows stay.
         word_index::forget(lease, owner, last).await?;
         record_deletion(lease, owner, last, last.min(all_deleted_below - 1)).await?;
     }
@@ -355,6 +380,8 @@ async fn retain(
     })
 }
 
+/// Deletes up to `limit` rows that are not archived and are at or below their account's watermark. Such a row was stored only to
+/// be delivered. It starts with the account `from`, and returns in `next` where to continue, or `None` after the last account.
 async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<DebtCleanup, Error> {
     let mut forgotten = DebtCleanup {
         rows_deleted: 0,
@@ -374,6 +401,7 @@ async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<D
         let (deleted, _) =
             delete_rows(lease, owner, condition, acked.0, &[], budget as i64).await?;
         forgotten.rows_deleted += deleted;
+        // An account that has used up the budget may have more such rows, so the next call starts with it again.
         if deleted < budget {
             forgotten.next = Some(AccountId(owner.0 + 1));
         }

@@ -9,6 +9,9 @@
 //! writer caches to number new rows. Each commit has a *ticket*, with which a caller that got `Unknown` looks up the outcome
 //! later in the `CommitLedger`. That is unrelated to the ledger of delivery debts. A server *claims* the database when it starts
 //! to serve: its writer then keeps the lock even while idle, until it is released.
+//!
+//! `Task` owns the connection, and handles the requests that its handle, `Writer`, sends. Its queries wait in `await_response`,
+//! which gives up at the deadline, or as soon as another PostgreSQL server becomes the primary.
 
 mod handle;
 
@@ -38,7 +41,8 @@ pub(super) const BLOCK_MESSAGES: i64 = 65_536;
 /// The delay between attempts to reach the database.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Round trips of the first commit on a connection, with a margin.
+/// Round trips of the first commit on a connection, with a margin. If the database is far away, a commit's deadline is extended
+/// by the measured time for this many.
 const COMMIT_ROUND_TRIPS: u32 = 8;
 
 /// How often an idle writer checks that it still holds its lock, and takes it again if not. The server's other connections keep
@@ -79,7 +83,7 @@ enum Request {
 struct Unresolved {
     ticket: u64,
     positions: Vec<Position>,
-    /// The row that shows whether the commit succeeded. `None` if the batch can safely be written again.
+    /// The row to look up, which exists only if the commit succeeded. `None` if the batch can safely be written again.
     probe: Option<Probe>,
 }
 
@@ -100,7 +104,7 @@ struct Task {
     connection: Option<PgConnection>,
     /// The connection attempt in progress.
     locking: Option<Locking>,
-    /// Watches the primary that the most recent connection was opened to.
+    /// Tells whether the PostgreSQL server of the most recent connection is still the primary.
     primary_watch: PrimaryWatch,
     /// Whether this server has claimed the database, and so keeps the lock even while idle.
     claimed: bool,
@@ -122,6 +126,7 @@ struct Task {
 }
 
 impl Task {
+    /// Handles requests until the channel closes. `waiting` counts the requests in the channel.
     async fn run(mut self, mut receiver: mpsc::Receiver<Request>, waiting: Arc<AtomicU32>) {
         while let Some(request) = self.next_request(&mut receiver).await {
             waiting.fetch_sub(1, Ordering::Relaxed);
@@ -188,6 +193,7 @@ impl Task {
             if !self.primary_watch.is_current() {
                 self.disconnect();
             }
+            // Without a claim, the lock need not be kept, so a lost connection is opened again only for the next request.
             if !self.claimed && self.unresolved.is_none() {
                 continue;
             }
@@ -228,6 +234,7 @@ impl Task {
                 Attempt::Retry(failure) => failure,
             };
             self.disconnect();
+            // `Fenced` means that the cluster has declared this member's process dead. That is final, so a retry cannot succeed.
             let is_fenced = failure == Error::Fenced;
             if !is_fenced && Instant::now() + RETRY_DELAY < deadline {
                 tokio::time::sleep(RETRY_DELAY).await;
@@ -266,6 +273,7 @@ impl Task {
             .await
         {
             Ok(Ok(allocation)) => allocation,
+            // `Other` is an error that a new connection would not fix, such as a missing permission.
             Ok(Err(failure @ Error::Other(_))) => {
                 self.heads.clear();
                 return Attempt::Failed(failure);
@@ -315,6 +323,7 @@ impl Task {
             Err(reason) => Error::Unknown(reason.into()),
         };
         self.heads.clear();
+        // Any error other than `Unknown` means that the batch was certainly not stored.
         if !matches!(failure, Error::Unknown(_)) {
             if matches!(failure, Error::Unavailable(_)) {
                 self.disconnect();
@@ -447,8 +456,12 @@ impl Task {
             uncached_owners.dedup();
             load_heads(connection, &mut self.heads, uncached_owners, self.claimed).await?;
         }
+        // Compact rows contain their own compressed stanza, and older versions cannot read them. If the batch has any, record
+        // that first, so that such a version refuses to start.
         note_compact(connection, &mut self.heads, batch).await?;
         let needed = batch.messages.len() as i64;
+        // A batch gets consecutive message ids. If the rest of the block is too small, it is skipped, and a new block is
+        // reserved.
         if self.next_message_id + needed > self.message_block_end {
             let row = sqlx::query("SELECT nextval('message_block')")
                 .fetch_one(&mut *connection)
@@ -463,6 +476,8 @@ impl Task {
         let rows = batch.rows.iter();
         let rows = rows.map(|row| self.heads.advance(row.owner, row.at));
         let rows = rows.collect();
+        // If the rows' times show that the clock was set back, record that before storing them, because searches by time rely on
+        // it.
         if let Some(backward_step) = self.heads.take_backward_step() {
             record_clock_step(connection, backward_step).await?;
         }

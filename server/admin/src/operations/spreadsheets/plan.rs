@@ -1,4 +1,13 @@
-//! Turns a list into the requests that import it.
+//! Turns a *list*, a spreadsheet with a row for each person, into the requests that import it. Planning changes nothing, so a dry
+//! run can show the result, and a mistake in any row stops the import before its first change.
+//!
+//! By default, an import only adds accounts, names and group members. With `match_groups`, `matching::apply` also makes the
+//! existing groups match the list, for example a school's classes in a new year. It renames groups, removes members, and finds
+//! the *leavers*: enabled accounts that the list lacks or marks as disabled. These changes apply only as far as the administrator
+//! has confirmed them.
+//!
+//! A `Group` describes a shared group as it will be after the import. Its `stored_name` is its name before the import, or `None`
+//! if it is new, and `former_name` returns that name only if it changes. `joining` and `leaving` are the changes of its members.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -26,17 +35,20 @@ use crate::operations::{Context, Request};
 use crate::protocol::{Failure, Password};
 use crate::spreadsheet::{Person, Problems, Sheet};
 
-/// The requests of an import, which are all checked before the first one runs.
+/// The requests of an import, which are all checked before the first one runs. `request` checks the caller's rights for each.
 ///
-/// Their order lets a repeated import finish an interrupted one. Leavers are disabled while their groups still show that they are
-/// missing, and a group gets its new name and its new members in one request.
+/// Their order lets a repeated import finish an interrupted one. Leavers are disabled first, while they are still in their
+/// groups, which is how a repeated import would find them. Then come the accounts and their names, the renamed groups, and the
+/// other groups. A group gets its new name and its new members in one request, so that an interruption cannot leave it with only
+/// one of them.
 #[derive(Default)]
 pub(super) struct Plan {
     pub requests: Vec<Request>,
+    /// The report for the administrator.
     pub result: ImportedUsers,
     /// The groups, by their names after the import.
     groups: BTreeMap<String, Group>,
-    /// The groups that each account leaves.
+    /// The groups that each account leaves, by their names before the import. This is only needed for the report.
     leaves: HashMap<String, Vec<String>>,
 }
 
@@ -51,6 +63,7 @@ impl Plan {
             .host(&input.host)
             .cloned()
             .unwrap_or_default();
+        // The accounts of the list that already exist, by address.
         let mut existing = accounts::identify(context, &mut sheet).await?;
         let (mut plan, people) = Self::compare(context, input.clone(), sheet).await?;
         for leaver in plan.result.leavers.iter().filter(|one| one.is_confirmed) {
@@ -62,6 +75,7 @@ impl Plan {
             plan.requests.push(request(context, disable)?);
             tokio::task::yield_now().await;
         }
+        // Problems are collected with their line numbers, so that one attempt reports several of them.
         let mut problems = Problems::default();
         let mut accounts = context.storage().account_count(&host.name).await?;
         for person in &people {
@@ -90,7 +104,9 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Compares a list with the host's groups. Returns a plan without requests, and the people to import.
+    /// Compares a list with the host's groups. Returns a plan without requests, and the people to import. With `match_groups`,
+    /// the plan's groups already have their new names and have lost their leaving members. `add_person` adds the joining ones
+    /// later.
     async fn compare(
         context: &Context,
         input: UserImport,
@@ -112,6 +128,7 @@ impl Plan {
                     plan.result =
                         matching::apply(&input, &accounts, &mut sheet, &mut groups, year())?
                 }
+                // This import only adds members, so warn if the list looks as if a class has moved up a year.
                 None => sheet
                     .warnings
                     .extend(succession::new_year_warning(&groups, &sheet.people)),
@@ -134,7 +151,8 @@ impl Plan {
         .await
     }
 
-    /// Plans the requests for one row. `current_name` is the account's assigned name, or `None` if the account does not exist.
+    /// Plans the requests for one row. `current_name` is `None` if the account does not exist. Otherwise it is the display name
+    /// that was assigned to the account, which is empty if there is none or if its user chose the name.
     fn add_person(
         &mut self,
         context: &Context,
@@ -142,6 +160,7 @@ impl Plan {
         current_name: Option<String>,
     ) -> Result<(), Failure> {
         let (account, is_new) = (&person.account, current_name.is_none());
+        // A user name such as `1001.0` was probably meant to be `1001`.
         if is_new && person.has_formatted_number() {
             return Err(Failure::usage(format!(
                 "the spreadsheet has formatted the number in {account}; format its column as text"
@@ -161,6 +180,7 @@ impl Plan {
                 person.name
             )));
         }
+        // `named` cleans up the name as it would be stored, and gives `None` for an empty one. Only a different name is set.
         let name = profile::named(&person.name).name;
         let name = name.filter(|name| current_name.as_ref() != Some(name));
         if name.is_some() {
@@ -242,7 +262,8 @@ impl Plan {
                 change.add.clone_from(&group.joining);
                 change.remove.clone_from(&group.leaving);
             } else {
-                // Groups exchange their names, so one needs a third name in between.
+                // No group is ready, so the groups exchange their names in a cycle. One of them gets a temporary name such as
+                // `10a (2027)`, which frees its old name, and then waits again under the temporary one.
                 let is_taken =
                     |name: &str| self.groups.contains_key(name) || waiting.contains_key(name);
                 let spare = succession::spare_name(&old_name, year(), is_taken);
@@ -294,6 +315,7 @@ impl Plan {
     }
 }
 
+/// The current year, which becomes part of the name of a group that must give up its own.
 fn year() -> i32 {
     OffsetDateTime::from(clock::timestamp().to_system()).year()
 }

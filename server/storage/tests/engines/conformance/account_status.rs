@@ -1,6 +1,11 @@
 //! The status of accounts, the filters of the account list, and the daily limits on writing to *strangers* (non-contacts).
 //!
-//! Where a call needs a limit that does not matter to the test, it gets 9.
+//! An account is *new* for a period after its creation, and then *ordinary*. Both kinds may write to only a few strangers a day,
+//! and all new accounts of a host also share one limit (`shared_max`). A *trusted* account has no such limits.
+//! `stranger_approach` decides on an attempt and counts it: `First` allows it and counts another stranger, and `Again` allows it
+//! for a known one.
+//!
+//! `at_second(n)` is `n` seconds after `NOW`. Where a call needs a limit that does not matter to the test, it gets 9.
 
 use std::sync::Arc;
 
@@ -34,6 +39,7 @@ async fn update(s: &Arc<dyn Storage>, id: AccountId, update: StatusUpdate) -> bo
     s.account_update(id, &update, &[]).await.unwrap()
 }
 
+/// The names of the accounts that match the filter which `set` fills in, separated by spaces.
 async fn selected(s: &Arc<dyn Storage>, set: impl FnOnce(&mut AccountFilter)) -> String {
     let mut filter = AccountFilter::default();
     set(&mut filter);
@@ -86,6 +92,7 @@ pub async fn status_is_stored_and_selects_accounts(bench: &mut Bench) {
         selected(s, |f| f.login_after = Some(at_second(5))).await,
         "alice"
     );
+    // Bob has never logged in, so his creation at second 10 counts instead. Alice logged in at second 20.
     assert_eq!(
         selected(s, |f| f.login_before = Some(at_second(5))).await,
         ""
@@ -105,6 +112,7 @@ pub async fn status_is_stored_and_selects_accounts(bench: &mut Bench) {
     assert!(update(s, alice, StatusUpdate::DisabledBySource(false)).await);
 }
 
+/// Bob gets the trust of his inviter, Alice. Carol is invited by an administrator, so she is trusted at once.
 pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -143,10 +151,12 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     assert_eq!(writes("a@x", 0).await, Again);
     assert_eq!(writes("b@x", 0).await, First);
     assert_eq!(writes("a@x", 0).await, TooManyMessages);
+    // `limited_after` selects the accounts that have exceeded the limit on strangers. Too many messages to one do not count.
     assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "");
     assert_eq!(writes("c@x", 0).await, TooManyStrangers);
     assert_eq!(selected(s, |f| f.limited_after = Some(NOW)).await, "eve");
 
+    // Once b is a contact, b no longer counts as a stranger, which makes room for c.
     let contact = RosterItem {
         jid: "b@x".to_owned(),
         subscription: Subscription::To,
@@ -154,10 +164,12 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     };
     s.roster_put(eve, &contact, Expect::Any, 9).await.unwrap();
     assert_eq!(writes("c@x", 0).await, First);
+    // After exactly one day, a and c still count. A second later they do not, and a is counted as a new stranger.
     assert_eq!(writes("d@x", DAY).await, TooManyStrangers);
     assert_eq!(writes("a@x", DAY + 1).await, First);
     assert_eq!(writes("d@x", 7 * DAY + 1).await, First);
-    // A sweep deletes the strangers from more than six days before its argument.
+    // A sweep deletes the strangers from more than six days before its argument. Here those are b and c, from second 0; the entry
+    // of a was renewed a day later.
     while s.sweep(at_second(6 * DAY + 1)).await.unwrap() > 0 {}
     assert_eq!(s.stranger_list(eve, "", 9).await.unwrap(), ["a@x", "d@x"]);
     s.host_erase_step(HOST, 9).await.unwrap();
@@ -186,7 +198,8 @@ pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
     }
     assert_eq!(winners.len(), 3);
 
-    // Only the removal of a disabled account frees its part of the limit.
+    // Only the removal of a disabled account frees its part of the limit. Otherwise a spammer could free it by removing each
+    // account after use.
     let newcomer = as_new(account(s, "late").await);
     assert!(s.account_remove(winners[0], &[]).await.unwrap());
     assert!(s.stranger_list(winners[0], "", 9).await.unwrap().is_empty());
@@ -194,6 +207,7 @@ pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
         s.stranger_approach(&newcomer).await.unwrap(),
         StrangerVerdict::SharedLimit
     );
+    // The two remaining winners are listed by name, and the removed one without a name.
     let shares = s.stranger_shares(HOST, NOW, 9).await.unwrap();
     let shares = shares
         .iter()

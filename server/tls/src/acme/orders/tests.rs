@@ -1,8 +1,12 @@
 //! Tests of all states of an order, with an unpredictable CA, crashes at any point, and a clock that jumps.
 //!
-//! `Record::next` decides a host's next step, and `Order::next` that of an order at the CA. A failed name is retried after
-//! `FIRST_WAIT` (20 seconds), then after `SECOND_WAIT` (10 minutes). `Record::count` counts an order against `ORDERS_A_DAY`.
-//! `Record::refuse` pauses all orders, and its last argument is the CA's `Retry-After`.
+//! `Record::next` decides a host's next step, and `Order::next` that of an order at the CA. `Record::issue` stores a new
+//! certificate, and `certificates` has the newest first. `Record::give_up` ends an order, and notes its failed names in
+//! `unproven`. A failed name is retried after `FIRST_WAIT` (20 seconds), then after `SECOND_WAIT` (10 minutes). `Record::count`
+//! counts an order against `ORDERS_A_DAY`. `Record::refuse` pauses all orders, and its last argument is the CA's `Retry-After`.
+//!
+//! An `Answer` is the response to a name's challenge. It must be stored before the challenge is reported to the CA as *ready*, so
+//! that every cluster member can serve it.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +19,8 @@ fn wanted(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
+/// A certificate that is valid for `days`. It is due for renewal after two thirds of that, and for renewal information in six
+/// hours.
 fn issued(names: Vec<String>, now: u64, days: u64) -> Issued {
     Issued {
         names,
@@ -183,6 +189,8 @@ fn a_manual_renewal_skips_all_waits_except_retry_after() {
     assert_eq!(record.next(&names, START), Step::Begin(names));
 }
 
+/// The renewal fails for the second name, so the next order would have only the first, like the current certificate. CAs issue
+/// few certificates a week for the same names, so that order is skipped if the certificate is less than a day old.
 #[test]
 fn a_failed_renewal_by_hand_orders_no_duplicate_of_a_fresh_certificate() {
     let names = wanted(&["a.example", "b.example"]);
@@ -202,6 +210,8 @@ fn another_ca_gets_a_new_order() {
     let names = wanted(&["a.example"]);
     let mut record = Record::default();
     record.issue(issued(names.clone(), START, 90), START);
+    // `follow_issuer` returns whether the record changed. A record without a CA only notes the first one, and orders nothing. A
+    // change of CA discards the old CA's pause and starts an order, and the old certificate stays meanwhile.
     assert!(record.follow_issuer("staging"));
     assert!(!record.follow_issuer("staging"));
     assert!(matches!(record.next(&names, START), Step::Sleep(_)));
@@ -234,6 +244,7 @@ struct FakeCa {
 }
 
 impl FakeCa {
+    /// Checks the limits up to the latest event: `ORDERS_A_DAY` orders a day, and fewer than five failures an hour for each name.
     fn assert_within_limits(&self, clock_jumps: &[u64]) {
         let within = |all: &[u64], span: u64| {
             let last = all.last().copied().unwrap_or_default();
@@ -287,7 +298,8 @@ impl FakeCa {
     }
 }
 
-/// Performs one step like the real orderer, with random failures. Returns the seconds to wait.
+/// Performs one step like the real orderer, with random failures. Returns the seconds to wait. `now` is the server's clock, which
+/// may be wrong, and `real_time` is the CA's.
 fn run_step(
     record: &mut Record,
     ca: &mut FakeCa,
@@ -384,10 +396,12 @@ fn the_rate_limits_of_the_ca_are_never_exceeded() {
         let (mut real_time, mut clock_ahead, mut clock_jumps) = (START, 0, Vec::new());
         for _ in 0..3_000 {
             if rng.below(500) == 0 {
+                // The clock jumps ahead or back. In a third of the jumps, it is set to the correct time.
                 clock_ahead = rng.below(3) * rng.below(400 * DAY);
                 clock_jumps.push(real_time);
             }
             let now = real_time + clock_ahead;
+            // After a jump back, stored times can be in the future. This moves them to `now`.
             record.clamp_future_times(now);
             let wait_seconds = run_step(
                 &mut record,
