@@ -4,7 +4,12 @@
 //! Each snapshot message counts as a heartbeat, because the leader sends no others meanwhile. An interrupted transfer resumes,
 //! unless the process has restarted.
 //!
-//! A transfer consists of an offer, the chunks, and a request to install. Its `id` is the snapshot's hash.
+//! A transfer consists of an offer, the chunks, and a request to install. Its `id` is the snapshot's hash. The reply
+//! `SnapshotHave` tells the sender at which offset to continue, and `SnapshotInstalled` ends the transfer. Each request carries
+//! the sender's *vote*, which is openraft's name for a term together with its leader.
+//!
+//! To *publish* a snapshot is to make its file durable under its final name, so that the next start loads it. Only the newest
+//! snapshot is published, whether this member has received it or built it from its own state.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -30,8 +35,9 @@ pub(super) struct Receiving(Mutex<Option<Arc<Transfer>>>);
 
 struct Transfer {
     incoming: Incoming,
+    /// Set by the first request to install, so that repeated requests start no second installation.
     install_started: OnceLock<()>,
-    /// Whether it was installed.
+    /// Set when the installation has ended: true if it succeeded.
     outcome: OnceLock<bool>,
     install_ended: Notifier,
 }
@@ -83,7 +89,7 @@ impl Receiving {
             let offset = transfer.incoming.written_bytes();
             return Reply::SnapshotHave { offset };
         }
-        // Abort any transfer from another leader first.
+        // Drop the transfer of any other snapshot first, which aborts it.
         *slot = None;
         let begun = Incoming::begin(core.snapshots(), core.spawner(), id, bytes);
         match begun {
@@ -118,6 +124,7 @@ impl Receiving {
         let Some(transfer) = self.transfer(id) else {
             return Reply::SnapshotBad;
         };
+        // If the chunk was damaged on its way, replying with the unchanged offset makes the sender repeat it.
         if crc32c::crc32c(&chunk) != crc {
             let offset = transfer.incoming.written_bytes();
             return Reply::SnapshotHave { offset };
@@ -170,6 +177,8 @@ impl Receiving {
 impl Transfer {
     /// Verifies the received file, makes it durable and passes its state to openraft. Returns whether that succeeded.
     async fn install(&self, core: &Core, vote: Vote) -> bool {
+        // `loaded` is the content of the received file. `published` describes the newest snapshot on disk, which is normally that
+        // same file.
         let Received { loaded, published } = match self.incoming.finish().await {
             Ok(received) => received,
             Err(error) => {
@@ -182,11 +191,13 @@ impl Transfer {
             return false;
         };
         if published.index > last.index {
-            // This member has built a newer snapshot meanwhile.
+            // This member has built a newer snapshot meanwhile, so it has already applied all entries of the received one.
+            // Dropping a whole state is slow, so `free` does that in a background job.
             free(core.spawner(), loaded.state);
             return true;
         }
-        // openraft purges the log next. The log applies a purge on disk only once it knows of a durable snapshot that covers it.
+        // openraft purges the log next. The log applies a purge on disk only once it knows of a durable snapshot that covers it,
+        // so it is told about this one first.
         core.log().publish(to_log_id(last));
         let meta = SnapshotMeta {
             last_log_id: Some(last),

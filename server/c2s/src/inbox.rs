@@ -2,6 +2,14 @@
 //!
 //! Items start in order and complete in order. Only messages overlap: a message may start while earlier ones wait for their
 //! commit, so that a burst of messages shares commits.
+//!
+//! The session (`session/process_inbox.rs`) drives the queue. To *start* a stanza, it takes the entry from `startable`, passes
+//! the stanza to the filters or the router, and stores the resulting `State` in the entry. To *complete* one, it polls the `head`
+//! until its work is done, and then pops it. Only then does the stanza count as handled for stream management.
+//!
+//! A stanza can start several times. If the router lacks data, such as the recipient's account, it returns a future that loads
+//! the data and yields `StepOutcome::Reroute`. The stanza is then `Unrouted` again. A filter that allows a stanza yields the
+//! same.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll};
@@ -17,16 +25,16 @@ use crate::session::SessionEnd;
 
 /// The processing state of a stanza.
 pub enum State {
-    /// Read from the client, but not routed yet.
+    /// It waits to be routed, for the first time or again.
     Unrouted,
-    /// A receipt or read marker that waits up to 80 ms, to share a commit with those of other sessions ([`crate::ticks`]). Only
-    /// others of its kind can be behind it.
+    /// A receipt or read marker that waits up to 80 ms, to share a commit with those of other sessions ([`crate::ticks`]). Any
+    /// other item that is added releases it, so the held stanzas are always at the end of the queue.
     Held,
     /// It waits for a filter (a hook that can refuse stanzas), and is then routed or finished.
     Filtering(BoxFuture<'static, StepOutcome>),
     /// A message that waits for its commit.
     Committing(oneshot::Receiver<Stored>),
-    /// An asynchronous handler is running.
+    /// An asynchronous handler is running, or the router is waiting for something that it needs to route the stanza.
     Running(BoxFuture<'static, StepOutcome>),
     /// Delivered or answered, but not counted as handled yet.
     Finished,
@@ -56,6 +64,7 @@ pub struct Entry {
 #[derive(Default)]
 pub struct Inbox {
     items: VecDeque<Item>,
+    /// The total size of the queued stanzas.
     bytes: usize,
     counted: u32,
 }
@@ -135,8 +144,11 @@ impl Inbox {
         item
     }
 
-    /// Polls the filter of a message that follows committing ones, so that filtered messages share commits too. Returns whether
-    /// it has answered.
+    /// Polls the stanza that waits for its filter, and returns whether the filter has answered. There is at most one such stanza,
+    /// because nothing behind it can start.
+    ///
+    /// The session otherwise polls only the head. Without this method, a filtered message would have to wait until all earlier
+    /// messages were committed, and could not share their commit.
     pub fn poll_filter(&mut self, cx: &mut Context<'_>) -> bool {
         for item in &mut self.items {
             if let Item::Stanza(entry) = item
@@ -153,8 +165,10 @@ impl Inbox {
         false
     }
 
-    /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items. The `Turn`
-    /// says whether earlier messages are still committing.
+    /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items.
+    ///
+    /// The `Turn` is `AfterCommits` if earlier messages are still committing. The router then sends even a message that needs no
+    /// storing through the archive writer, so that it does not overtake them.
     pub fn startable(&mut self) -> Option<(&mut Entry, Turn)> {
         let (mut first, mut turn) = (true, Turn::Now);
         for item in &mut self.items {

@@ -1,7 +1,13 @@
-//! Writes to a component's stream. XEP-0114 has no acknowledgements, so a stanza counts as confirmed once the component has
-//! answered a later ping. Stanzas that were unconfirmed when a connection broke are *suspects*: one of them may crash the
-//! component. They are resent one at a time, and one that keeps breaking connections is returned to its sender. A *line* is one
-//! of the component's queues (`gateway.rs`).
+//! Writes to one connection of a component. The stanzas come from *lines*, which are the component's queues (`gateway.rs`). Some
+//! of them are also stored in the outbox in the database, and are deleted there once they are confirmed.
+//!
+//! XEP-0114 has no acknowledgements, so a stanza counts as *confirmed* once the component has answered a later ping. At most one
+//! ping is unanswered at a time, and its id is in `Connection::ping_id`. The reading side of the connection recognises the
+//! answer, clears that id and notifies `Connection::answered`. Some components never answer pings. For those, a stanza counts as
+//! confirmed as soon as it has been flushed to the socket.
+//!
+//! Stanzas that were unconfirmed when a connection broke are *suspects*, because one of them may crash the component. They are
+//! resent one at a time, and one that has broken `BREAKS_MAX` connections is returned to its sender.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -85,6 +91,7 @@ impl<'a> Writing<'a> {
                 () = self.connection.wake.notified() => {}
                 Ok(()) = changes.changed() => {}
                 () = self.connection.answered.notified() => {
+                    // After this connection's first answer, record for all connections that the component answers pings.
                     if self.answers_pings.replace(true) != Some(true) {
                         self.gateway.note_pong();
                     }
@@ -158,7 +165,7 @@ impl<'a> Writing<'a> {
         self.announced = Some(config.clone());
     }
 
-    /// Writes the remaining stanzas, and waits for their confirmation.
+    /// Writes the remaining stanzas, and waits for their confirmation. That wait has no timeout of its own.
     pub async fn finish<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let config = self.shared.parts.config.borrow().clone();
         while self.write(&config, writer).await.is_ok() && !self.unconfirmed.is_empty() {
@@ -173,7 +180,7 @@ impl<'a> Writing<'a> {
             // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
             self.confirm(self.written);
         } else if self.connection.ping_id.lock().is_none() {
-            // The ping was answered just before the stream ended.
+            // No ping is unanswered. If the answer arrived just before the stream ended, `run` has not processed it yet.
             self.confirm_up_to_ping();
         }
         // A stanza with `breaks` above 0 is a suspect. Only the oldest are marked, because resending singly is slow.
@@ -183,6 +190,7 @@ impl<'a> Writing<'a> {
         // Give up a stanza that has broken too many connections. A suspect is written alone, so only the first stanza can qualify.
         let is_cause = |written: &mut Written| written.queued.breaks >= BREAKS_MAX;
         let cause = self.unconfirmed.pop_front_if(is_cause);
+        // `Gateway::confirm` only frees the stanza's place in its line. Its row in the outbox is deleted when it is bounced.
         if let Some(cause) = &cause {
             self.gateway.confirm(cause);
         }
@@ -280,8 +288,8 @@ impl<'a> Writing<'a> {
         first.is_some_and(|first| first.queued.breaks > 0)
     }
 
-    /// Sends a ping if stanzas need confirmation. XEP-0114 has no acknowledgements, but the answer shows that the component has
-    /// read everything before it.
+    /// Sends a ping to get the written stanzas confirmed, unless one is already unanswered or the component never answers pings.
+    /// Only suspects and stanzas from the outbox are worth a ping. If there are none, all stanzas are confirmed at once.
     fn request_confirmation<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let skips_ping = self.written_before_ping.is_some() || self.answers_pings == Some(false);
         let Some(first) = self.unconfirmed.front().filter(|_| !skips_ping) else {
@@ -294,6 +302,7 @@ impl<'a> Writing<'a> {
             // None of these stanzas is in the outbox, so losing them is acceptable.
             return self.confirm(self.written);
         }
+        // The ping travels between the same two domains as the oldest unconfirmed stanza.
         let line = first.line.clone();
         self.ping(writer, &line.from, &line.to);
     }
@@ -322,7 +331,8 @@ impl<'a> Writing<'a> {
         self.last_pinged = Instant::now();
     }
 
-    /// Handles a ping that has timed out.
+    /// Checks whether the unanswered ping, if any, has timed out. That ends the stream if the component is known to answer pings,
+    /// on this connection or on another one, because this connection must then be hung.
     fn check_answer_timeout(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let time_limit = seconds(config.federation.answer_seconds);
         let is_answered = self.connection.ping_id.lock().is_none();
@@ -334,7 +344,7 @@ impl<'a> Writing<'a> {
                 "a ping was not answered within federation.ping_timeout_seconds",
             ));
         }
-        // The component may never answer pings. Written stanzas then count as confirmed.
+        // The component has answered no ping so far, so assume that it never does. Written stanzas then count as confirmed.
         self.answers_pings = Some(false);
         *self.connection.ping_id.lock() = None;
         self.confirm_up_to_ping();
@@ -347,8 +357,10 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// Confirms the first `up_to` stanzas of this stream.
+    /// Confirms the first `up_to` stanzas of this stream: frees their places in their lines, and has them deleted from the
+    /// outbox.
     fn confirm(&mut self, up_to: u64) {
+        // The difference is the number of stanzas that are already confirmed.
         while self.written - (self.unconfirmed.len() as u64) < up_to
             && let Some(confirmed) = self.unconfirmed.pop_front()
         {

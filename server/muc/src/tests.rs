@@ -1,4 +1,7 @@
 //! A test bench for the room state machine, which records every stanza that the room sends to its clients.
+//!
+//! A `Room` does no I/O. It turns each `Event` into a list of `Effect`s, which the room's task normally carries out. `Bench`
+//! takes the place of that task, with neither a database nor mailboxes. The tests themselves are in the submodules.
 
 mod around;
 mod away;
@@ -40,12 +43,16 @@ struct Delivered {
     is_answer: bool,
 }
 
+/// One persistent room, with a simulated archive and clock.
 struct Bench {
     room: Room,
+    /// The archive position of the last archived message.
     position: i64,
+    /// The time in microseconds. Each call of `apply` advances it by one second.
     now: i64,
 }
 
+/// Creates the handle of a session. The bench returns the deliveries instead of putting them into its mailbox.
 fn client(jid: &str) -> Arc<SessionHandle> {
     let full: FullJid = jid.parse().expect("a full JID");
     let since = SystemTime::UNIX_EPOCH;
@@ -58,6 +65,7 @@ fn client(jid: &str) -> Arc<SessionHandle> {
     ))
 }
 
+/// Parses a stanza, and sets its `from` to the session's address.
 fn parse(xml: &str, from: &SessionHandle) -> Stanza {
     let stanza = Stanza::parse_stored(xml.to_owned().into()).expect("test input");
     stanza.rewrite().from(from.full.clone()).build()
@@ -81,6 +89,7 @@ impl Bench {
             ..config
         };
         let record = RoomRecord {
+            // A room owns an archive as an account does, so its id has the same type. This one differs from the clients' id, 1.
             id: AccountId(1 << 40),
             name: "coven".into(),
             settings: config.stored(None),
@@ -105,7 +114,8 @@ impl Bench {
         }
     }
 
-    /// Adds a client as an occupant, optionally with a granted role.
+    /// Puts a client directly into the room under the nickname `name`, without the checks and the stanzas of a join. If it
+    /// becomes a new occupant, it gets `role`.
     fn add_client(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
         let stanza = parse("<presence/>", from);
         let key = nick::key(name).expect("a nick");
@@ -122,9 +132,12 @@ impl Bench {
             from: from.clone(),
             stanza: parse(xml, from),
         };
+        // The second field is the sender's own copy of a private message, for its archive and carbons. The bench has none.
         self.apply(Event::Received(input, None))
     }
 
+    /// Applies an event, carries out its effects, and returns the resulting deliveries in order. Commits and stored changes
+    /// succeed at once: the event that reports the success is applied, and its effects are appended to the queue.
     fn apply(&mut self, event: Event) -> Vec<Delivered> {
         self.now += 1_000_000;
         let now = Timestamp(self.now);
@@ -155,6 +168,7 @@ impl Bench {
                     }
                 }
                 Effect::Commit(stanza, _, to_archive) => {
+                    // A message that is not archived is reported as committed at position 0.
                     self.position += i64::from(to_archive);
                     let position = if to_archive { self.position } else { 0 };
                     queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
@@ -162,6 +176,7 @@ impl Bench {
                 Effect::Store(_, update) => {
                     queue.extend(self.room.apply(Event::Stored(update), now).0);
                 }
+                // The bench ignores these effects, which need the database or sessions outside the room.
                 Effect::Account(..)
                 | Effect::Archive(..)
                 | Effect::Card(..)

@@ -1,5 +1,15 @@
-//! The ordered, bounded queue of stanzas for a remote domain. Important messages are also stored in the *outbox* in the database,
-//! under the sequence number `Outbound::outbox_seq`. If they do not fit into the queue, they are read from there later.
+//! The ordered, bounded queue of stanzas for a remote domain. The queues for external components use the same type.
+//!
+//! The consumer calls `take` to send a stanza, and `done` once it is confirmed. If the stream breaks first, `put_back` returns
+//! the stanza to the queue.
+//!
+//! Important messages are also *stored* in the *outbox* in the database, under the sequence number `Outbound::outbox_seq`. If one
+//! does not fit into the queue, it stays only in the outbox, and so do all later ones, to keep their order. When there is room
+//! again, the consumer reads the outbox from `stored_from` on, and passes the messages to `refill`.
+//!
+//! A stanza may itself be the reason why a stream breaks. The *suspects* are therefore resent one at a time, in one of two ways.
+//! Federation counts the breaks for the whole queue and calls `send_singly`, which makes `take` enforce it. A component's writer
+//! counts them in each stanza's `breaks`, checks `next_is_suspect`, and waits for each confirmation itself.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -72,11 +82,12 @@ struct Inner {
     stanzas: usize,
     /// Messages from this sequence number on are only in the outbox.
     stored_from: Option<i64>,
-    /// The sequence number of the last message that `push` did not queue, but left only in the outbox.
+    /// The sequence number of the last message that `push` did not queue, but left only in the outbox. `refill` compares it with
+    /// the end of a read, to notice a message that the read has missed.
     stored_last: i64,
     /// The outbox was read up to this number. A message that is pushed with a number up to it has already been loaded.
     read_up_to: i64,
-    /// The number of stanzas that must still be sent one at a time.
+    /// The number of stanzas that must still be sent one at a time. Each stanza that leaves the queue for good lowers it.
     send_singly_count: usize,
     closed: bool,
 }
@@ -116,6 +127,7 @@ impl Queue {
                 || inner.bytes + cost > limits.bytes
                 || self.all_bytes.load(Ordering::Relaxed) + cost > limits.all_bytes);
         match outbound.outbox_seq {
+            // A message is committed before it is pushed, so a read of the outbox in between may already have queued it.
             Some(number) if number <= inner.read_up_to => return Ok(()),
             Some(number) if is_full || inner.stored_from.is_some() => {
                 inner.stored_from.get_or_insert(number);
@@ -161,7 +173,8 @@ impl Queue {
         inner.stored_from.filter(|_| has_room)
     }
 
-    /// Appends the messages read from the outbox below the number `next`. `complete` means that the read found no more.
+    /// Appends messages that were read from the outbox. `next` is the sequence number at which the next read must start, and
+    /// `complete` means that this read reached the end of the outbox.
     pub fn refill(&self, read: Vec<QueuedStanza>, next: i64, complete: bool) {
         let mut inner = self.inner.lock();
         if inner.closed {
@@ -176,7 +189,8 @@ impl Queue {
         inner.waiting.extend(read);
     }
 
-    /// Takes the next stanza. It counts against the limits until [`Queue::done`].
+    /// Takes the next stanza. It counts against the limits until [`Queue::done`]. After `send_singly`, this can return `None`
+    /// although stanzas are waiting.
     pub fn take(&self) -> Option<QueuedStanza> {
         let mut inner = self.inner.lock();
         // Stanzas are being sent one at a time, and the previous one is not confirmed yet.

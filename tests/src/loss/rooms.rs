@@ -1,4 +1,12 @@
-//! The rooms of a run, and the check that all occupants received the same messages.
+//! The rooms of a message loss test, and the check that all occupants received the same messages.
+//!
+//! `Rooms::begin` starts the clients. *Occupants* join all rooms, and *subscribers* get the same messages through MUC/Sub
+//! instead. Each is run by an `Occupant`, which has one `RoomClient` for each room. The first occupant's account also owns the
+//! rooms, and changes affiliations from a separate client. `Rooms::end` collects what the clients saw, and `judge` compares that
+//! with the database.
+//!
+//! Accounts and rooms are identified by numbers from one sequence, from which their JIDs are derived. The occupants come first,
+//! followed by the subscribers, the rooms and the strangers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -24,16 +32,16 @@ pub const ROOMS: u32 = 2;
 const OCCUPANTS: u32 = 5;
 /// The number of subscribers, whose accounts follow the occupants'. The last keeps reconnecting.
 const SUBSCRIBERS: u32 = 2;
-/// This many occupants use origin-ids.
+/// The number of occupants, counted from the first, that put an origin-id (XEP-0359) on their messages.
 const WITH_ORIGIN_IDS: u32 = 2;
 /// The message rate in rooms is the chat rate divided by this.
 const RATE_DIVISOR: u32 = 2;
-/// Additional JIDs without an account that get affiliations.
+/// The number of *strangers*: JIDs without an account, whose affiliations the owner changes too.
 const STRANGERS: u32 = 3;
 /// The timeout for the last acknowledgements.
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The number of accounts that occupants and subscribers need.
+/// The number of accounts that occupants and subscribers need. Both options are flags, which count as 0 or 1.
 pub fn accounts(options: &Options) -> u32 {
     OCCUPANTS * u32::from(options.rooms) + SUBSCRIBERS * u32::from(options.subscribers)
 }
@@ -44,9 +52,14 @@ pub struct Rooms {
     occupants: JoinSet<Vec<RoomClient>>,
     owner: JoinHandle<Lists>,
     pub(super) accounts: std::ops::Range<u32>,
+    /// Set if the run has faults under which the server refuses messages. Reconnecting clients must then always try to resume,
+    /// because a client that abandons its session would miss the errors that are queued there.
     pub(super) always_resumes: Arc<AtomicBool>,
+    /// The JIDs of the rooms, by their numbers.
     addresses: BTreeMap<u32, String>,
+    /// Tells the clients to stop sending. They stay connected to receive the last answers.
     stop: Arc<AtomicBool>,
+    /// Tells the occupants and subscribers to finish.
     leave: Arc<AtomicBool>,
 }
 
@@ -54,6 +67,7 @@ pub struct Rooms {
 pub struct RoomObservations {
     pub(super) record: Record,
     room_clients: Vec<RoomClient>,
+    /// The affiliations that the owner expects the rooms to have.
     lists: Lists,
     pub(super) addresses: BTreeMap<u32, String>,
 }
@@ -77,10 +91,12 @@ impl Rooms {
         }
         let record = Record::default();
         let (stop, leave) = Default::default();
+        // The time between two messages of one client, such that all clients together reach the rate for rooms.
         let interval = Duration::from_secs(1) * count * RATE_DIVISOR / options.rate.max(1);
         let always_resumes = Arc::new(AtomicBool::new(options.has_lasting_faults()));
         let mut occupants = JoinSet::new();
         for account in accounts.clone() {
+            // `replay` limits how many missed messages the server sends again, so subscribers must then read the archive too.
             let part = match options.replay {
                 _ if account < first_subscriber => Part::Occupant,
                 None => Part::Subscriber,
@@ -89,6 +105,7 @@ impl Rooms {
             let room_clients = addresses
                 .keys()
                 .map(|room| RoomClient::new(endpoints, &record, account, *room, part));
+            // The last occupant and the last subscriber *flap*: they keep disconnecting and reconnecting.
             let flaps = [first_subscriber, accounts.end].contains(&(account + 1));
             let occupant = Occupant {
                 endpoints: endpoints.clone(),
@@ -211,6 +228,8 @@ impl RoomObservations {
     }
 }
 
+/// Checks that one client received all of a room's archived messages once and in order, and was never removed from the room.
+/// `Verdict::report` records a violation and returns 1, which is added to the count for that kind of violation.
 fn judge_room_client(verdict: &mut Verdict, room_client: &RoomClient, archive: &[Message]) {
     let location = format!(
         "account {} in room {}",
@@ -232,6 +251,9 @@ fn judge_room_client(verdict: &mut Verdict, room_client: &RoomClient, archive: &
         .enumerate()
         .filter(|(_, message)| !received.contains(message));
     for (missing_before, (index, message)) in missing.enumerate() {
+        // To help with debugging, the report quotes up to nine of the client's events from around the time of the loss. Each
+        // event is stored with the number of messages received by then. For the missing message, that number is its index in the
+        // archive minus the earlier messages that are missing too.
         let received_before = index - missing_before;
         let next = room_client
             .events

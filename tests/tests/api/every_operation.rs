@@ -1,8 +1,10 @@
-//! Calls every operation through every front end that offers it, and sees it refused without its scope and for another host.
-//! An operation without a case in `operations.toml` fails these tests.
+//! Calls every operation through every front end that offers it. Each call must succeed with the right credentials, and be
+//! refused for a caller that lacks the operation's scope or administers only another host. An operation without a case in
+//! `operations.toml` fails these tests.
 //!
-//! A `Case` is one call, and the cases run in the file's order on one server. If `fails` is set, even an authorized call must
-//! fail with that text. `by_ad_hoc` sends to the host that the case names, unless it is given another.
+//! A `Case` is one call, which its `by_` methods (`front_ends.rs`) send through the different front ends. Each test starts its
+//! own server and runs the cases in the file's order, so a case can rely on the effects of earlier ones. If a case has `fails`,
+//! even an authorized call must fail with that text.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -99,7 +101,8 @@ impl Bench {
         })
     }
 
-    /// A token or a console cookie with these rights.
+    /// Creates a token with this name and these rights. For the console, returns a session cookie instead, which it gets by
+    /// creating a login link and submitting it.
     async fn credential(&self, by: HttpFrontEnd, name: &str, rights: &Value) -> Result<String> {
         if by == HttpFrontEnd::Console {
             let link = self
@@ -157,7 +160,7 @@ fn success_problem(case: &Case, outcome: Outcome) -> Option<String> {
     }
 }
 
-/// Describes the outcome of a forbidden call, if it is wrong.
+/// Describes the outcome of a forbidden call, unless it is a refusal whose text contains `part`.
 fn refusal_problem(case: &Case, outcome: Outcome, part: &str) -> Option<String> {
     let is_forbidden = matches!(&outcome, Outcome::Forbidden(text) if text.contains(part));
     (!is_forbidden).then(|| {
@@ -168,6 +171,8 @@ fn refusal_problem(case: &Case, outcome: Outcome, part: &str) -> Option<String> 
     })
 }
 
+/// Runs each case three times: with all scopes except its own, with all scopes but for another host, and with only its own scope.
+/// Only the last call may be allowed.
 async fn over_http(by: HttpFrontEnd) -> Result<()> {
     let mut bench = Bench::start().await?;
     let all: BTreeSet<_> = bench.scopes.values().collect();
@@ -201,6 +206,7 @@ async fn over_http(by: HttpFrontEnd) -> Result<()> {
             .extend(refusal_problem(case, outcome, "host"));
         let outcome = bench.call(by, case, only).await?;
         bench.problems.extend(match (by, case.name.as_str()) {
+            // A console session cannot create another login link, even with the scope for it.
             (HttpFrontEnd::Console, "console-link") => {
                 refusal_problem(case, outcome, "session cannot")
             }
@@ -236,7 +242,8 @@ async fn through_the_control_socket() -> Result<()> {
     bench.finish()
 }
 
-/// An account has no scopes: it administers a host or not.
+/// Ad-hoc commands are sent by accounts, which have no scopes: an account either administers a host or does not. `admin`
+/// administers all hosts, `other` only `other.localhost`, and `user` none.
 #[tokio::test]
 async fn through_ad_hoc_commands() -> Result<()> {
     let mut bench = Bench::start().await?;
@@ -249,18 +256,23 @@ async fn through_ad_hoc_commands() -> Result<()> {
     let [admin, other, user] = users.map(log_in);
     let (mut admin, mut other, mut user) = tokio::try_join!(admin, other, user)?;
     for (case, entry) in &bench.cases {
-        // `restart` and `shutdown` ask for the status only in a cluster.
+        // Skip the operations that no ad-hoc command uses. `cluster-status` is used only by the commands `restart` and
+        // `shutdown`, and only in a cluster, so it cannot be reached on this single server.
         if !entry.declaration.front_ends.contains(&FrontEnd::AdHoc) || case.name == "cluster-status"
         {
+            // Other cases send their commands to the host `new.localhost`, so it is added and removed through the API.
             if case.name == "host-add" || case.name == "host-remove" {
                 case.by_api(&bench.server, &bench.token).await?;
             }
             continue;
         }
         for stranger in [&mut user, &mut other] {
+            // With `None`, the command goes to the host that the case names, which neither of these accounts administers.
             let outcome = case.by_ad_hoc(stranger, None).await?;
             bench.problems.extend(refusal_problem(case, outcome, ""));
         }
+        // If the command names an account in the field `accountjid`, `other` also sends it to its own host. It may run commands
+        // there, but must not reach an account of another host that way.
         if case
             .ad_hoc
             .as_ref()

@@ -1,4 +1,9 @@
 //! Checks that the listeners respond if the server is running, or that their ports can be bound if it is not.
+//!
+//! A *default listener* is a web, federation or component listener whose configuration equals the built-in default. If its port
+//! is in use, the server starts without it, so the check reports at most a warning. For any other listener, that is an error.
+//!
+//! Each `Kind` describes one problem. The names in braces in its texts are filled in by `Kind::finding`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -180,6 +185,8 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         if matches!(listener, Listener::S2s(_)) && !config.federation.enabled {
             continue;
         }
+        // These addresses are alternatives, of which the server binds the first that works. For example, `*` stands for `::` and
+        // then `0.0.0.0`. A running server is probed only at the first.
         let addresses = accepting.socket_addresses().unwrap_or_default();
         let ipv6_alone = config.listeners.is_ipv6_only(listener);
         let first = addresses
@@ -190,7 +197,8 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         } else {
             check_bind(&addresses).into_iter().collect()
         };
-        // The server starts even if it cannot open a default listener.
+        // These findings suggest that another program has the port. The server then starts without a default listener, so the
+        // errors are replaced by a warning about the feature that is missing.
         let is_unavailable =
             |one: &Finding| [REFUSED.id, UNRESPONSIVE.id, TAKEN.id].contains(&one.id);
         if config.listeners.is_default_listener(listener) && found.iter().any(is_unavailable) {
@@ -209,6 +217,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
             .iter()
             .all(|a| a.ip().is_loopback())
     };
+    // A server whose only host is `localhost` is not meant to be reached from other machines.
     let local_only = config.hosts.iter().all(|h| h.name == "localhost");
     if !local_only && config.listeners.c2s.iter().all(loopback) {
         findings.push(ONLY_LOOPBACK.finding(&[]));
@@ -228,8 +237,9 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     findings
 }
 
-/// The finding for a default listener that could not be opened, or `None` if no public host or component needs it. A client
-/// listener never counts as a default one.
+/// The warning for a default listener that could not be opened. There is none for the federation listener if no host has a public
+/// name, and none for the component listener if no component is configured. A client listener is never a default listener, so
+/// `C2s` appears only to complete the match.
 fn missing_listener_kind(config: &Config, listener: Listener) -> Option<&'static Kind> {
     match listener {
         Listener::C2s(_) | Listener::Web(_) => Some(&WEB_PORT_TAKEN),
@@ -240,7 +250,8 @@ fn missing_listener_kind(config: &Config, listener: Listener) -> Option<&'static
     }
 }
 
-/// The address at which to probe a listener: its own, or loopback if it listens on all addresses.
+/// The address at which to probe a listener: its own, or loopback if it listens on all addresses. `ipv6_alone` means that its
+/// socket accepts no IPv4 connections.
 pub(super) fn probe_address(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -396,6 +407,7 @@ pub(super) fn check_bind(addresses: &[SocketAddr]) -> Option<Finding> {
         _ => &NO_ADDRESS,
     };
     let port = address.port();
+    // Report the wildcard in its IPv4 form, `0.0.0.0`. The first alternative for `*` is `::`, which covers IPv4 too.
     let address: SocketAddr = match address.ip() {
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv4Addr::UNSPECIFIED, port).into(),
         _ => *address,

@@ -1,8 +1,12 @@
 //! Connects the archive writer and takes its lock. This runs in a separate task, because on a slow network it can take longer than
 //! the commit that started it may wait.
 //!
-//! The locks are advisory. A standalone server takes `DATABASE` exclusively. A cluster member's writer takes a lock of its own,
-//! and also shares `ARCHIVES`, which excludes older versions that take `ARCHIVES` exclusively.
+//! The locks are PostgreSQL's advisory locks, and last as long as the connection. A standalone server takes `DATABASE`
+//! exclusively. A cluster member's writer takes a lock of its own, and also shares `ARCHIVES`, which excludes older versions that
+//! take `ARCHIVES` exclusively. A blocked lock is polled until `LOCK_TIMEOUT` has passed.
+//!
+//! A *backend* is the PostgreSQL process that serves one connection. A `PrimaryWatch` belongs to one connection, and tells
+//! whether its database server is still the primary. Its `setup_step` runs a query that fails after a timeout or a failover.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +27,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(15);
 const REPORT_AFTER: (Duration, u32) = (Duration::from_secs(1), 3);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// A description of the server that has taken the database lock from this server, from [`lock::holder`].
+/// A description of the server that has taken the database lock from this server, from [`lock::holder`]. It is shared with the
+/// writer. While it is set, the storage's `ping` fails with that description.
 pub(super) type LockHolder = Arc<Mutex<Option<String>>>;
 
 /// A connection that holds the writer's lock.
@@ -37,11 +42,15 @@ pub(super) struct Locked {
 /// The parameters of an attempt to connect and take the lock.
 pub(super) struct Locker {
     pub(super) setup: Setup,
+    /// The key of the lock to take exclusively.
     pub(super) lock: i32,
     /// The primary and the backend process id of the writer's previous connection.
     pub(super) previous: (PrimaryWatch, i32),
-    /// Whether this server had already claimed the database, so that another holder has taken it over.
+    /// Whether this server has already claimed the database, which means that it took the lock and has not released it on
+    /// purpose. If so, another holder has taken the database over while this server was disconnected, which is logged as an
+    /// error.
     pub(super) claimed: bool,
+    /// Set when such a takeover is reported, and cleared when the lock is taken again.
     pub(super) taken_by: LockHolder,
 }
 
@@ -95,6 +104,7 @@ impl Locker {
                     .setup_step(Box::pin(lock::holder(&mut connection, blocked_by)))
                     .await?;
                 if is_timed_out {
+                    // If no holder can be found, there is no server to name, and the attempt fails as an ordinary timeout.
                     return Err(holder.map_or(Error::Unavailable(NO_RESPONSE.into()), Error::InUse));
                 }
                 if let Some(holder) = holder {
@@ -108,12 +118,14 @@ impl Locker {
 
     /// Tries to take the lock. The inner result is this backend's process id on success, or else the key of the blocking lock.
     async fn take(&self, connection: &mut PgConnection) -> Result<Result<i32, i32>, Error> {
+        // `is_shared` means that `ARCHIVES` is not in the way: a standalone server does not need it, and a member must share it.
         let is_shared =
             self.lock == lock::DATABASE || lock::share(connection, lock::ARCHIVES).await?;
         if is_shared && let Some(backend) = lock::take(connection, self.lock).await? {
             return Ok(Ok(backend));
         }
-        // Our previous backend may still hold the lock, so terminate it. After a failover, its id could be that of another process.
+        // The backend of our previous connection may not have noticed that the connection broke, and still hold the lock. If so,
+        // terminate it. This is skipped after a failover, because on the new primary its id could be that of another process.
         let (primary_watch, backend) = &self.previous;
         if primary_watch.is_current() {
             lock::terminate_holder(connection, self.lock, *backend).await?;
@@ -121,6 +133,7 @@ impl Locker {
         Ok(Err(if is_shared { self.lock } else { lock::ARCHIVES }))
     }
 
+    /// Logs that the lock is blocked. A takeover is logged only once, even if it lasts for several attempts to connect.
     fn report(&self, holder: &str) {
         if !self.claimed {
             tracing::warn!("waiting for another server to release the database lock");

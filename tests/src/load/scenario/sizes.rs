@@ -1,5 +1,6 @@
-//! Large sizes on three members, each beside a tenth of it. A scenario is a series of phases, and no phase should need more CPU
-//! time per operation at the full size.
+//! Checks that a cluster of three members scales to many sessions, occupants or rooms. Each scenario is a series of *phases*,
+//! such as a failover, and runs twice: at a tenth of the size, and at the full size. No phase should need more CPU time per
+//! operation at the full size. The scenarios are in the submodules, and this file has the parts that they share.
 
 mod clients;
 mod occupants;
@@ -67,19 +68,22 @@ pub async fn measure(run: &mut Run<'_>, subject: Subject) -> Result<()> {
     Ok(())
 }
 
+/// Runs the scenario at one size on a new cluster, and returns the cost of its phases.
 async fn run_size(
     run: &mut Run<'_>,
     subject: Subject,
     size: u32,
     label: &str,
 ) -> Result<Vec<Phase>> {
+    // Start with only `u0` and `u1`, who are each other's contacts. `add_accounts` copies them.
     let plan = Plan {
         rosters: Rosters::Groups(1),
         archive: Archive::On,
         ..Plan::accounts(2)
     };
+    // Three members, with mirrors enabled.
     let members = Members::start_balanced(run.site, &plan, 3, true).await?;
-    // Disconnected sessions must outlast the run, and a room holds 5,000 by default.
+    // Disconnected sessions must stay resumable for the whole run, and a room holds only 5,000 occupants by default.
     let limits = format!(
         "[stream_management]\nresume_seconds = 3600\n[[hosts]]\nname = '{HOST}'\nrooms.occupants = {size}\n"
     );
@@ -108,9 +112,9 @@ struct Phase {
     name: &'static str,
     operations: u64,
     time: Duration,
-    /// Of the members and the database.
+    /// The CPU time of the members and the database together.
     cpu: Duration,
-    /// Of the members, at its end.
+    /// The resident memory of the members at the end of the phase.
     resident_kib: u64,
 }
 
@@ -123,7 +127,8 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    /// Runs one phase of the work, and adds its row. No member may exit meanwhile.
+    /// Measures `work` as one phase, and adds its row to the report. `operations` is the number by which its cost is divided, and
+    /// `note` says in words what that number counts.
     async fn phase<T>(
         &mut self,
         (name, note): (&'static str, &str),
@@ -185,9 +190,12 @@ fn fill(members: &Members, insert: &str) -> Result<()> {
     Ok(())
 }
 
-/// Copies the first pair of accounts until there are at least `count`. Each has the other of its pair as a contact.
+/// Copies the account `u0` until there are at least `count` accounts. They form pairs, `u2` with `u3` and so on, and each has the
+/// other of its pair as its only contact.
 fn add_accounts(members: &Members, count: u32) -> Result<()> {
+    // The last number must be odd, so that the last pair is complete.
     let last = count | 1;
+    // `#` is PostgreSQL's XOR, so `n # 1` is the number of the other account in the pair.
     let insert = format!(
         "WITH made AS (INSERT INTO account (host, localpart, created_at, credentials, roster_version)
                        SELECT host, 'u' || n, created_at, credentials, roster_version
@@ -218,6 +226,7 @@ async fn settled(members: &Members, sessions: u32) -> Result<()> {
         let mut counts = [0; 2];
         for member in members.cluster.running() {
             let metrics = members.cluster.members[member].metrics().await?;
+            // The space after the first name keeps it from matching longer names, such as `eider_sessions_started`.
             let names = ["eider_sessions ", "eider_cluster_mirrors"];
             for (count, name) in counts.iter_mut().zip(names) {
                 let line = metrics.lines().find(|line| line.starts_with(name));

@@ -1,8 +1,17 @@
-//! An *amendment* is a change to a row that may have been copied to an archive database: a tombstone, or a new peer. Amendments
-//! are numbered per owner, committed to the main database, and applied to the copy before the row is next read there.
+//! Applies later changes to archive rows that have been copied to an archive database.
 //!
-//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database, and its *placement* is the
-//! main database's record of where its rows are. *Moved* rows exist only in the copy.
+//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database, and its *placement* is the main
+//! database's record of where its rows are. *Moved* rows exist only in the copy. The copy can also have later rows, but those are
+//! still read from the main database.
+//!
+//! An *amendment* is a change to one row: a *tombstone*, which replaces a retracted message, or a new *peer*, which is the other
+//! side of the conversation. The SQL function `archive_amend` records it in the main database's table `archive_amendment`. That
+//! table has one entry for each changed row, so a second change is merged into the entry and gives it a new number. Entries are
+//! kept after they have been applied, because an archive database that is restored from a backup needs them again.
+//!
+//! An owner's amendments have increasing numbers. These are derived from the time, so that none is reused after a restore of the
+//! main database. The placement's `amended` is the number of the last amendment. The copy's `amended`, called `applied` in this
+//! file, is the number of the last one that it has received. A reader compares the two, and first applies what is missing.
 
 use sqlx::postgres::PgRow;
 
@@ -14,11 +23,12 @@ use crate::postgres::pool::Lease;
 use crate::postgres::{Postgres, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position};
 
+/// The size of a batch: the most amendments that are read, or moved rows that are scanned, in one step.
 const STEP_AMENDMENTS: i64 = 50;
 
 impl ArchiveDatabases {
-    /// Begins a snapshot of the owner's archive database, after applying any pending amendments. Fails if the database lacks
-    /// moved rows. End the snapshot with [`Lease::end`].
+    /// Begins a snapshot (a read transaction) of the owner's archive database, in which the moved rows have all their amendments.
+    /// Fails if the database lacks moved rows. End the snapshot with [`Lease::end`].
     pub(super) async fn open(&self, placement: &Placement) -> Result<Lease, Error> {
         let database = self.named(&placement.current.name)?;
         let mut archive = database.for_reads(&placement.current.id).await?;
@@ -28,9 +38,11 @@ impl ArchiveDatabases {
                 Ok(state) => state.amended,
                 Err(error) => return archive.end(Err(error)).await,
             };
+            // Even if the numbers differ, the copy is good enough unless a missing amendment concerns a moved row.
             if applied == placement.amended || !self.is_outdated(placement, applied).await? {
                 return Ok(archive);
             }
+            // Apply one batch outside the snapshot, and then check again in a new one.
             archive.end(Ok(())).await?;
             self.amend(&database, &mut archive, placement.owner, applied)
                 .await?;
@@ -42,23 +54,29 @@ impl ArchiveDatabases {
         let pending = self
             .pending_amendments(placement.owner, applied, placement.moved_up_to)
             .await?;
+        // There is always a first row. Its position, in column 1, is NULL if no amendment is pending.
         Ok(get::<Option<i64>>(&pending[0], 1)?.is_some())
     }
 
-    /// The next amendments after the number `applied`, of rows up to a position. The columns are the number, the position, the
-    /// tombstone and the new peer. If there are none, the only row has the owner's last number and is otherwise NULL.
+    /// The next batch of amendments after the number `applied`, for rows up to the position `up_to`. The columns are the number,
+    /// the position, the tombstone and the new peer. If there are none, the result is a single row that has the number of the
+    /// owner's last amendment, and is otherwise NULL.
     ///
-    /// After a restore, the main database may not know `applied`. The state of the copy is then unknown, so the amendments start
-    /// again with the first.
+    /// If the main database was restored from a backup, the copy may have received amendments that the main database has lost.
+    /// `applied` is then an unknown number that does not show which amendments the copy has, so they start again with the first.
     async fn pending_amendments(
         &self,
         owner: AccountId,
         applied: i64,
         up_to: i64,
     ) -> Result<Vec<PgRow>, Error> {
-        // `latest` is the number of the owner's last amendment. `known` is `applied` if the main database knows that number, and
-        // otherwise 0. A row's new amendment replaces its old one, so the number may survive only as `previous` of the next
-        // amendment. The left join returns a row even if no amendment follows `known`.
+        // `latest` is the number of the owner's last amendment. It comes from the placement or, without one, from the entries.
+        //
+        // `known` is `applied` if the main database knows that number, and otherwise 0. The number is known if it is the latest
+        // or if an entry has it. A later change of the same row may have renumbered that entry, so it is also known if the next
+        // entry has it in `previous`, which holds the number of the owner's preceding amendment.
+        //
+        // The left join returns a row even if no amendment follows `known`.
         let sql = "WITH latest AS (SELECT coalesce((SELECT amended FROM archive_placement WHERE owner = $1),
                    (SELECT max(number) FROM archive_amendment WHERE owner = $1), 0) AS number),
                    known AS (SELECT CASE WHEN number = $2 OR (SELECT $2 IN (n.number, n.previous) FROM archive_amendment n
@@ -92,6 +110,8 @@ impl ArchiveDatabases {
         self.claim(database, archive).await?;
         let owner = owner.0;
         database::begin(archive).await?;
+        // Advance the copy's number in the same transaction as the changes. If it is no longer `applied`, no row is updated:
+        // another connection was faster, and this batch must be skipped.
         let sql = "UPDATE archive_copy SET amended = $3 WHERE owner = $1 AND amended = $2";
         if archive
             .execute(sqlx::query(sql).bind(owner).bind(applied).bind(last))
@@ -100,10 +120,13 @@ impl ArchiveDatabases {
         {
             amendments.clear();
         }
+        // If no amendment was pending, the only row has neither a tombstone nor a peer, and just the number has changed.
         for row in amendments {
             let pos: Option<i64> = get(&row, 1)?;
             if let Some(bytes) = get::<Option<Vec<u8>>>(&row, 2)? {
-                // Stores the tombstone. `w` clears the word hashes in the row's block of the search index.
+                // Store the tombstone as the row's stanza. The search index, `archive_words`, has the hashes of the words for
+                // each block of rows above `after_pos` and up to `last_pos`. `w` clears them for this row's block, because they
+                // include the retracted words. Searches then read the rows of that block themselves.
                 let sql = "WITH w AS (UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2
                            AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = $1 AND after_pos < $2))
                            UPDATE archive SET own_bytes = $3, unpacked_size = NULL, words = NULL WHERE owner = $1 AND pos = $2";
@@ -123,9 +146,11 @@ impl ArchiveDatabases {
 }
 
 impl Postgres {
-    /// Replaces the peer (the other side of a conversation) `old` with `new` in an owner's rows up to a position, in all
-    /// databases. Rows can move in both directions meanwhile, so the main database is changed before and after the archive
-    /// database is read.
+    /// Replaces the peer `old` with `new` in an owner's rows up to a position, in all databases.
+    ///
+    /// Each round changes the rows in the main database, and then scans the copy for a batch of moved rows that still have the
+    /// old peer. The next round records amendments for those. Rows can move in both directions meanwhile, which is why every
+    /// round changes the main database again.
     pub(in crate::postgres) async fn replace_peer(
         &self,
         owner: AccountId,
@@ -133,6 +158,7 @@ impl Postgres {
         new: &str,
         up_to: Position,
     ) -> Result<(), Error> {
+        // The positions that the previous round found in the copy.
         let mut moved: Vec<i64> = Vec::new();
         loop {
             let mut main = self.begin().await?;
@@ -170,6 +196,7 @@ impl Postgres {
                 .iter()
                 .map(|(pos, _)| pos.0)
                 .collect();
+            // If both peers are the same, each scan would find the same rows again, and the loop would never end.
             if moved.is_empty() || old == new {
                 return Ok(());
             }

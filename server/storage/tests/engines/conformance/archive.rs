@@ -3,7 +3,8 @@
 //! Each account (*owner*) has its own rows, numbered by *position*. A row with a *debt* must still be delivered. A *tombstone*
 //! replaces a retracted message, and `sweep` deletes the messages that no row refers to any more.
 //!
-//! Where a call needs a limit that does not matter to the test, it gets 9.
+//! `row` takes the owner, the index of the message in its commit, the peer, the flags and the time. `sweep` works in batches, so
+//! it is repeated until it returns 0. Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
     ArchiveFilter, ArchivePage, ArchiveRetention, ArchivedRow, Direction, PageRequest, Position,
@@ -74,6 +75,7 @@ pub async fn positions_are_dense(bench: &mut Bench) {
             ));
         }
     }
+    // Each owner has its own positions. The result lists them in the order of the rows, in which Alice's and Bob's are mixed.
     assert_eq!(
         s.archive_commit(commit).await.unwrap(),
         positions(&[1, 1, 2, 3, 2, 4, 5, 3])
@@ -128,6 +130,7 @@ pub async fn positions_survive(bench: &mut Bench) {
     assert_eq!(archive_text(s, alice, BOB, "x", 9).await, 5);
 }
 
+/// A row that is up to a minute older than the owner's previous row gets that row's time, also after a restart.
 pub async fn time_is_monotone(bench: &mut Bench) {
     let alice = account(&bench.storage, "alice").await;
     archive_text(&bench.storage, alice, BOB, "a", 100).await;
@@ -152,7 +155,8 @@ pub async fn time_is_monotone(bench: &mut Bench) {
     );
 }
 
-/// For a while the clock was a year ahead: those rows alone have a wrong time, and searches by time find all.
+/// The clock was a year ahead for rows 3 and 4. A step back of more than a minute is stored as it is, so only those two rows have
+/// a wrong time. Searches by time and retention must work although the times are out of order.
 pub async fn a_clock_that_was_ahead(bench: &mut Bench) {
     const YEAR: i64 = 365 * 86_400;
     let alice = account(&bench.storage, "alice").await;
@@ -240,6 +244,7 @@ pub async fn pages(bench: &mut Bench) {
         (positions_in(&page), page.complete, page.count),
         (vec![], false, Some(10))
     );
+    // The count is omitted if more than `count_max` rows match, or if `count_max` is 0.
     let bounded = PageRequest {
         count_max: 9,
         ..forward(None, 1)
@@ -276,6 +281,7 @@ pub async fn pages_of_bytes(bench: &mut Bench) {
             Direction::Forward => &whole.rows[..2],
             Direction::Backward => &whole.rows[3..],
         };
+        // The first row is returned even if it exceeds `bytes_max`.
         for (bytes_max, count) in [(0, 1), (size(two), 2), (size(two) + 1, 2)] {
             let small = PageRequest { bytes_max, ..page };
             let found = s.archive_query(alice, &all, &small).await.unwrap();
@@ -317,6 +323,7 @@ pub async fn own_bytes_and_tombstones(bench: &mut Bench) {
             .bytes[..],
         b"<tombstone/>"
     );
+    // Both rows now have bytes of their own, so neither refers to the shared message.
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     let counts = s.counts(&|_, _| {}).await.unwrap();
     assert_eq!(
@@ -397,6 +404,7 @@ pub async fn retention(bench: &mut Bench) {
         .await
         .unwrap();
     assert_eq!(positions_in(&page), [3, 15, 17, 18, 19, 20]);
+    // Acknowledge the positions up to 2, and those from 9 to 16. That pays the debt of row 15, but not that of row 3.
     acknowledge(s, alice, 2, &[(9, 16)]).await;
     s.archive_retain(alice, quota, 100).await.unwrap();
     let page = s.archive_query(alice, &all, &forward(None, 30)).await;
@@ -417,6 +425,7 @@ pub async fn retention(bench: &mut Bench) {
     );
 }
 
+/// A row whose owner does not exist is not stored, and gets position 0. A row whose message is missing fails the commit.
 pub async fn unknown_owners_are_left_out(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -488,6 +497,7 @@ pub async fn sent_rows(bench: &mut Bench) {
     assert_eq!(newest.unwrap(), sent[..1]);
     let next = s.archive_recent_sent(alice, sent[0].pos, 1, u64::MAX, at_second(0));
     assert_eq!(next.await.unwrap(), sent[1..]);
+    // A resend key identifies a message from an account without an archive, so that a duplicate can be recognised.
     let key = |n: i64| ResendKey {
         account: alice,
         key: vec![n as u8; 32],
