@@ -1,7 +1,16 @@
 //! Accepts, dials and closes a member's connections. There is one per peer and [`ConnectionClass`].
 //!
-//! A *run* is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive.
-//! The *hello* is the first message on a connection, and identifies its sender.
+//! A *class* is a kind of data with its own connection, so that it cannot delay the others: `Raft` for consensus, `Calls` for the
+//! store's other requests, `Snapshot`, and `Traffic` for the application's channels. A *channel* is a named stream of frames
+//! within a `Calls` or `Traffic` connection. It carries data once both members have opened it.
+//!
+//! Each peer has a task that dials it, the *dialler* (`dial.rs`). A caller that needs a connection calls `Peer::want`, and waits
+//! on `Peer::changed`. The dialler keeps trying while the guard from `want` lives. Members that are registered in the replicated
+//! state always get a `Raft` and a `Calls` connection. Any other peer is forgotten when it has no connection and nobody holds it.
+//!
+//! The *hello* is each side's first message on a connection, and identifies its sender. It is sent again when it changes. A *run*
+//! is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive. Channels
+//! from older runs are closed, and their unread frames are dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -102,6 +111,7 @@ impl Shared {
         (peer, guard)
     }
 
+    /// Finds a peer in the locked map, or adds it and starts its dialler.
     fn peer(
         self: &Arc<Self>,
         peers: &mut BTreeMap<MemberId, Arc<Peer>>,
@@ -119,7 +129,8 @@ impl Shared {
         peer
     }
 
-    /// Removes a peer if it is still unused.
+    /// Removes a peer if it is still unused, and returns whether it did. The check is made under the lock that `hold` takes, so
+    /// that nobody can start to use the peer in between.
     pub(super) fn forget(&self, peer: &Peer) -> bool {
         let mut peers = self.peers.lock();
         let is_unused = peer.to_dial(self.stays_connected(peer.id)) == ToDial::Forget;
@@ -210,7 +221,8 @@ impl Shared {
             return Ok(connection);
         }
         let (peer, _guard) = self.hold(to);
-        // A caller is waiting, so the dial is urgent (`true`) and skips the backoff. Give up if it or a later one fails.
+        // A caller is waiting, so the dial is urgent (`true`) and skips the backoff. `dial` is the number of the attempt that is
+        // in progress or comes next. The caller gets an error if that attempt or a later one fails, but not for earlier ones.
         let (_wanted, dial) = peer.want(class, true);
         let outcome = || match (self.is_closed(), peer.live(class)) {
             (true, _) => Some(Err(LinkError::Unreachable)),
@@ -251,7 +263,8 @@ impl Shared {
         }
     }
 
-    /// Dials an address without knowing which member is there.
+    /// Dials an address without knowing which member is there, and returns that member's hello. The transport authenticates the
+    /// member. If it has no `Raft` connection yet, the new stream becomes that connection.
     async fn greet_address(self: &Arc<Self>, address: &str) -> Result<Hello, LinkError> {
         let connected = self.parts.transport.connect(address).await;
         let Connected { stream, member, .. } = connected.map_err(|error| {
@@ -264,6 +277,8 @@ impl Shared {
         let (peer, _guard) = self.hold(member);
         if peer.live(ConnectionClass::Raft).is_none() {
             let result = self.introduce(&peer, ConnectionClass::Raft, stream).await;
+            // `introduce` exchanges the hellos, and notes that ours is unanswered. That note decides which connection is kept if
+            // both members dial at once (`Crossed`). This dial is not the dialler's, so the note must be cleared here.
             peer.clear_hello_sent();
             match result {
                 Ok(hello) => return Ok(hello),
@@ -300,6 +315,7 @@ impl ConnectionEvents for Shared {
         Ok(())
     }
 
+    /// Raises a peer's floor to `announced`, closes the channels of its older runs, and returns the floor, which never falls.
     fn floor(&self, peer: MemberId, announced: Incarnation) -> Incarnation {
         let peer = self.peers.lock().get(&peer).cloned();
         let Some(peer) = peer else { return announced };
@@ -341,6 +357,10 @@ impl Shared {
     }
 
     /// Opens a channel on [`ConnectionClass::Traffic`], or on [`ConnectionClass::Calls`] if the peer is too old to support that.
+    ///
+    /// Both members first open the channel on `Calls`, which every version knows. A member that supports `Traffic` opens
+    /// `TRAFFIC_OFFER` just before. If both have done so, they drop these two channels and open `name` again on `Traffic`. `own`
+    /// is this process's incarnation.
     async fn open_for_traffic(
         self: &Arc<Self>,
         name: &str,
@@ -350,7 +370,8 @@ impl Shared {
         let calls = self.await_connection(to, ConnectionClass::Calls).await?;
         let offer = Channels::open(&calls, TRAFFIC_OFFER, own)?;
         let channel = Channels::open(&calls, name, own)?;
-        // The peer opens the two in the same order, so an offer has arrived by now or will never come.
+        // The peer opens the two in the same order. Once it has opened `channel`, its offer has therefore arrived or will never
+        // come. The wait returns false if the connection closes first.
         if !channel.opened_by_peer().await {
             return Err(ChannelError::Unreachable);
         }
@@ -464,7 +485,8 @@ impl Link for Manager {
     }
 }
 
-/// A connection awaiting its hello. The peer is authenticated, so a per-member limit keeps it from locking others out.
+/// Counts an accepted connection while it awaits its hello. The transport has already authenticated the peer, so there can be a
+/// limit per member, which keeps one member from using up the total and locking the others out.
 struct PendingHello {
     shared: Arc<Shared>,
     member: MemberId,

@@ -1,4 +1,12 @@
 //! Requests with an `Idempotency-Key`.
+//!
+//! Before a request runs, the server stores its key in the table `idempotency_key`, with the time in microseconds (`started_at`).
+//! It adds the `response` afterwards. A repeated request gets that response, with the header `idempotent-replayed`. The tests
+//! imitate a crash between the two steps by deleting the response.
+//!
+//! If a key has no response, the server cannot tell whether the request has taken effect. For two minutes it answers 409, because
+//! the request may still be running, and after that 504, "outcome unknown". `message-send` is the exception. After five seconds
+//! it runs again, searches the archive for its earlier message, and sends the message only if it is not there.
 
 use anyhow::{Context as _, Result};
 use eider_tests::harness::{Answer, Cluster, Server};
@@ -6,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{sql, start};
 
-/// Creates a token, which a second run would refuse as a duplicate.
+/// Creates a token named `name`, authenticated by `token`. The name must be unique, so the request would fail if it ran twice.
 async fn add_token(server: &Server, token: &str, key: &str, name: &str) -> Result<Answer> {
     let new = json!({ "name": name, "scopes": ["server:read"] });
     post(server, token, key, "token-add", &new).await
@@ -31,7 +39,7 @@ async fn post(
         .await
 }
 
-/// Changes the keys to what a crash leaves, a minute later.
+/// Makes all keys look as if the server had crashed a minute ago, before it stored their responses.
 const CRASHED: &str =
     "UPDATE idempotency_key SET response = NULL, started_at = started_at - 60000000";
 
@@ -54,6 +62,8 @@ async fn a_message_is_stored_once_if_its_first_request_left_no_result() -> Resul
     let room = "team@conference.localhost";
     let new = json!({ "room": room, "owner": "anna@localhost" });
     assert_eq!(server.api(&token, "room-create", new).await?.status, 200);
+    // The sender (`None` is the host itself), the recipient, and the rows that one message adds. Between two accounts, each gets
+    // one. `other.localhost` archives nothing, so its only row is the one that keeps the message for the offline recipient.
     let routes = [
         (Some("anna@localhost"), "bert@localhost", 2),
         (Some("anna@localhost"), "anna@localhost", 1),
@@ -66,6 +76,7 @@ async fn a_message_is_stored_once_if_its_first_request_left_no_result() -> Resul
         let key = format!("key-{number}");
         let message = json!({ "from": from, "to": to, "id": key, "body": "Shipped" });
         let before = rows(&server)?;
+        // Each attempt really runs, and is not a replay, but only the first adds rows.
         for _ in 0..3 {
             let answer = post(&server, &token, &key, "message-send", &message).await?;
             assert_eq!(
@@ -83,7 +94,9 @@ async fn a_message_is_stored_once_if_its_first_request_left_no_result() -> Resul
 #[tokio::test]
 async fn a_request_that_has_had_no_effect_runs_again() -> Result<()> {
     let (server, token) = start("", &["anna@localhost"]).await?;
-    // A crash before the commit leaves no message. Such a request is completed, unless its message would leave no trace.
+    // The first attempt sends nothing, because the recipient does not exist yet. Once its response is deleted, that looks like a
+    // crash before the commit. The second attempt finds no message in the archive, and sends it. With `no-store`, however, a
+    // message that was sent would not be in the archive either, so the outcome is unknown (504).
     for (key, hint, status) in [("kept", "store", 200), ("fleeting", "no-store", 504)] {
         let xml = format!("<{hint} xmlns='urn:xmpp:hints'/>");
         let message = json!({ "from": "anna@localhost", "to": format!("{key}@localhost"), "body": "Hello", "xml": xml });
@@ -106,7 +119,7 @@ async fn a_request_that_has_had_no_effect_runs_again() -> Result<()> {
         assert_eq!(rows(&server)? > before, status == 200);
     }
 
-    // A request that is refused before it runs leaves its key free.
+    // A request that is refused before it runs, here for its length, leaves its key free for a different request.
     let long = json!({ "to": "x".repeat(20_000), "body": "Hello" });
     assert_eq!(
         post(&server, &token, "free", "message-send", &long)
@@ -127,6 +140,7 @@ async fn a_key_is_bound_to_its_token_and_request_and_reveals_no_secret() -> Resu
         (200, "")
     );
     server.kill();
+    // The response contains the new token, so it must be stored encrypted. It is still replayed after a restart.
     let secret = first.json()["result"]["token"]
         .as_str()
         .context("no token")?
@@ -144,18 +158,21 @@ async fn a_key_is_bound_to_its_token_and_request_and_reveals_no_secret() -> Resu
         (&again.body, again.header("idempotent-replayed")),
         (&first.body, "true")
     );
+    // The key cannot be used for a different request, and no key may contain a space.
     assert_eq!(
         add_token(&server, &token, "k", "different").await?.status,
         422
     );
     assert_eq!(add_token(&server, &token, "a b", "new").await?.status, 400);
+    // Another token has its own keys, so its request runs, and fails because the name is taken.
     let other = server.token("other --scope all").await?;
     assert_eq!(
         add_token(&server, &other, "k", "new").await?.json()["kind"],
         "exists"
     );
 
-    // The row as a crash leaves it, at once, after an hour, and after its expiry.
+    // A key without a response counts as running at first (409), and has an unknown outcome after an hour (504). After 24 hours
+    // it has expired, and can be used for a different request.
     sql(
         &server,
         "UPDATE idempotency_key SET response = NULL, started_at = unixepoch() * 1000000",
@@ -180,11 +197,12 @@ async fn a_key_is_bound_to_its_token_and_request_and_reveals_no_secret() -> Resu
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_share_keys_and_name_a_silent_member() -> Result<()> {
-    // The silent member must still count as alive when the request arrives.
+    // A member is frozen at the end of the test. It must still count as alive when the last request arrives.
     let config = "cluster.failure_timeout_seconds = 6";
     let cluster = tokio::task::block_in_place(|| Cluster::start(3, config))?;
     let members = &cluster.members;
     let token = members[0].token("all --scope all").await?;
+    // Of three simultaneous requests with one key, exactly one runs. The others get its response, or are told to retry.
     let at_once = members
         .iter()
         .map(|member| add_token(member, &token, "k", "new"));
@@ -206,6 +224,7 @@ async fn members_share_keys_and_name_a_silent_member() -> Result<()> {
         );
     }
 
+    // `session-list` asks all members, and names those that do not answer. `cluster-status` gives the id of the one to freeze.
     let keeper = tokio::task::block_in_place(|| cluster.await_keeper())?;
     let silent = &members[cluster.other_than(keeper)];
     let status = silent

@@ -1,9 +1,16 @@
 //! From the sign-in on the account page to the logout of somebody whom the provider has disabled.
 //!
-//! The subject `anna#2` is another person with the name anna, and `config` makes `bot` a local account. A *ticket* is the account
-//! page's proof of a login. With it, `create` adds a device password, which `scram` and `with_token` use to log in as anna.
-//! `with_token` also gets a FAST token for `by_token`. `grows` waits for more refreshed tokens, or failed requests, at the
-//! provider.
+//! In a *sign-in*, the account page redirects the browser to the OpenID Connect provider, which sends it back with a code. Eider
+//! redeems the code for a refresh token. It then redeems that token regularly, here twice a second, and disables the account when
+//! the provider refuses it. `provider.command` controls the test provider; `browse` plays the user's part there.
+//!
+//! A *subject* is a person at the provider. `anna#2` is another person with the name anna. `config` makes `bot` a local account,
+//! which nobody may sign in to through the provider.
+//!
+//! A *ticket* is the account page's proof of a login. With it, `create` adds a *device password*, a password for one XMPP client.
+//! `scram` and `with_token` log in as anna with that password. `with_token` also gets a FAST token (XEP-0484), with which
+//! `by_token` logs in. `with_bearer` logs in with an access token from the provider instead. `ends` waits for a client's stream
+//! error, and `grows` waits until the provider has counted three more `refreshed` tokens or `failed` requests.
 
 use anyhow::{Context, Result};
 use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};
@@ -31,6 +38,7 @@ async fn begin(
     Ok((path.context(back.clone())?.to_owned(), cookie))
 }
 
+/// Begins a sign-in at the first server, and completes it at the second. Returns the resulting page.
 pub(super) async fn sign_in(
     [a, b, _]: [&Server; 3],
     provider: &OidcProvider,
@@ -40,7 +48,7 @@ pub(super) async fn sign_in(
     get(b, &path, &cookie).await
 }
 
-/// Returns the ticket of anna's sign-in, after the ways in which its code must not work.
+/// Checks the ways in which a sign-in must fail, and returns the ticket of anna's successful one.
 async fn only_the_own_browser_signs_in(
     servers: [&Server; 3],
     provider: &OidcProvider,
@@ -48,11 +56,14 @@ async fn only_the_own_browser_signs_in(
     let [a, b, _] = servers;
     let (path, cookie) = begin(a, provider, "anna").await?;
     let (other_path, other_cookie) = begin(a, provider, "eve").await?;
+    // Anna's code works only with the cookie of the browser that began her sign-in.
     for cookie in ["", other_cookie.as_str()] {
         get(b, &path, cookie).await?.expect(403, &["has expired"]);
     }
+    // The `iss` parameter must name the provider to which the browser was sent (RFC 9207).
     let mixed_up = path.replace("iss=http", "iss=https");
     get(b, &mixed_up, &cookie).await?.expect(403, &["refused"]);
+    // The real sign-in still succeeds, and deletes its cookie.
     let page = get(b, &path, &cookie).await?;
     page.expect(200, &["<h1>anna@localhost", "Max-Age=0"])
         .lacks("Change password");
@@ -63,6 +74,7 @@ async fn only_the_own_browser_signs_in(
     let (_, state) = other_path.split_once("&state=").context("no state")?;
     let injected = get(b, &format!("{code}&state={state}"), &other_cookie).await?;
     injected.expect(403, &["refused"]);
+    // A matching name is not enough: the account `anna` now belongs to the first subject, and `bot` is local.
     for subject in ["anna#2", "bot"] {
         sign_in(servers, provider, subject)
             .await?
@@ -71,7 +83,8 @@ async fn only_the_own_browser_signs_in(
     Ok(page.ticket()?.to_owned())
 }
 
-/// The steps go to different servers, if there are several.
+/// Signs anna in, and follows her through an outage, being disabled and being enabled again. The steps go to different servers,
+/// if there are several.
 async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()> {
     let [a, b, c] = servers;
     let ticket = only_the_own_browser_signs_in(servers, provider).await?;
@@ -79,6 +92,7 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
     for (server, hash) in [(a, Hash::Sha1), (b, Hash::Sha256), (c, Hash::Sha512)] {
         assert_eq!(scram(server, hash, &password).await?, "success");
     }
+    // A device password is for XMPP clients, and does not open the account page.
     log_in(a, "anna", &password)
         .await?
         .expect(403, &["password is wrong"]);
@@ -91,8 +105,10 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
     assert_eq!(scram(b, Hash::Sha256, &password).await?, "success");
     provider.command("state", json!("up"))?;
     grows(provider, "refreshed").await?;
+    // A round trip shows that the session is still open.
     client.barrier().await?;
 
+    // Once the provider disables anna, her session ends, and every way to log in is refused.
     provider.command("disable", json!("anna"))?;
     assert_eq!(ends(&mut client).await?, "not-authorized");
     assert_eq!(scram(b, Hash::Sha256, &password).await?, "account-disabled");
@@ -100,6 +116,8 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
         outcome(&by_token(c, &token, "").await?.1),
         "account-disabled"
     );
+    // `forge` signs a valid access token for anna. It has not expired, but was issued (`iat`) before the provider refused her, so
+    // it does not show that she has been enabled again.
     let unexpired = provider.command("forge", json!({ "iat": 1_000 }))?;
     assert!(
         with_bearer(c, &unexpired)
@@ -111,6 +129,7 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
         .await?
         .expect(403, &["refused"]);
 
+    // Her device password has survived, and works again until it is revoked.
     provider.command("enable", json!("anna"))?;
     sign_in(servers, provider, "anna")
         .await?
@@ -119,7 +138,7 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
     revoke(c, "Phone")?;
     assert_eq!(ends(&mut client).await?, "not-authorized");
 
-    // Without a refresh token, a session lasts only as long as its access token.
+    // Without a refresh token, a session lasts only as long as its access token, here one second.
     for (server, name) in servers.into_iter().zip(["bert", "dora", "emil"]) {
         let (mut client, told) = with_bearer(server, &provider.token(name, 1)?).await?;
         assert_eq!(told, "success");
@@ -158,6 +177,7 @@ async fn a_passing_refusal_needs_no_new_sign_in() -> Result<()> {
         refusal.contains("https://localhost:5443/account"),
         "{refusal}"
     );
+    // Eider keeps trying the refused refresh token, so it notices by itself that anna is enabled again.
     provider.command("enable", json!("anna"))?;
     let disabled = "user list --disabled-by source --names";
     until("anna is back", async || {
@@ -166,6 +186,7 @@ async fn a_passing_refusal_needs_no_new_sign_in() -> Result<()> {
     .await?;
     assert_eq!(outcome(&by_token(&server, &token, "").await?.1), "success");
 
+    // `user rebind` lets another subject with the name anna take over the account, with its data.
     run(&server, "user rebind anna@localhost", "").await?;
     sign_in([&server; 3], &provider, "anna#2")
         .await?
@@ -176,6 +197,8 @@ async fn a_passing_refusal_needs_no_new_sign_in() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refusal_of_everybody_is_taken_for_an_outage() -> Result<()> {
     let provider = OidcProvider::start()?;
+    // The periodic check is off at first, so that the provider refuses all users when it first runs. Five is the smallest number
+    // of refused accounts at which Eider suspects an outage instead of disabling them.
     let unchecked = config(&provider).replace("recheck_seconds = 1", "recheck_seconds = 0");
     let server = Server::start(Kind::Eider, &unchecked)?;
     for name in ["anna", "bert", "carl", "dora", "emil"] {

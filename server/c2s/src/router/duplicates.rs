@@ -1,8 +1,19 @@
 //! Filters out duplicates: messages that a client resends after losing its session, or a remote server after a broken stream.
-//! `core/src/sessions/resends.rs` recognises them.
 //!
-//! A session's `Watch` is `No` if no resends are expected, `Suspect` if they are possible, and `Window` once the account's
-//! recent messages have been loaded for comparison.
+//! The comparison itself is in `core/src/sessions/resends.rs`. Where the original is looked for depends on the sender and the
+//! recipient.
+//!
+//! `check_duplicate` compares a local client's message with those that its account has sent. Its state is the session's `Watch`,
+//! in `from.resends`: `No` if no resends are expected, `Suspect` if they are possible, and `Window` once the account's recent
+//! messages are loaded. After some minutes, `forget_if_over` resets it to `No`.
+//!
+//! `commit_once` is for senders without an account here, such as remote users. It compares with the messages that the recipient
+//! has received. `resend_suspects` is for originals that only a room or another cluster member can find. `refuse_unless_stored`
+//! keeps a filter from refusing the resend of a message that was already accepted.
+//!
+//! A duplicate is dropped without a reply (`Step::Done`). If the earlier messages are not in memory, the returned step loads
+//! them, and the stanza is then routed again from the start. `stanza` is always the stanza as it was received, and
+//! `message.stanza` the same with both addresses filled in, which the comparison needs.
 
 use std::sync::Arc;
 
@@ -47,12 +58,18 @@ impl Router {
                     Step::Done
                 })
             }
-            // This message has no id to compare. The state stays, because the next message may have one.
+            // No resends are expected, or this message has no id that can be compared. A suspicion stays, because the next
+            // message may have one.
             Watch::No | Watch::Suspect(_) => None,
         }
     }
 
-    /// If the message may be a resend, returns the sender's earlier sessions, which may have sent the original.
+    /// If the message may be a resend, returns the sessions that the client has failed to resume, which may have sent the
+    /// original. The caller passes them to the room or to the recipient's home, which does the comparison. The list can be empty;
+    /// the message is then compared only by its origin-id.
+    ///
+    /// A remote user has no sessions here. For some minutes after its server may have lost a stream, it is described as one such
+    /// session.
     pub(super) fn resend_suspects(
         &self,
         from: &SessionHandle,
@@ -66,7 +83,7 @@ impl Router {
         watch.suspects(&message.stanza)
     }
 
-    /// Submits a message from a remote server, unless the account already has it.
+    /// Submits a message from a sender without an account to the writer, unless the recipient, `account`, already has it.
     pub(super) fn commit_once(
         &self,
         from: &Arc<SessionHandle>,
@@ -74,14 +91,16 @@ impl Router {
         account: AccountId,
         message: Message,
     ) -> Step {
-        // `message.stanza` has both addresses filled in. `Again` means a duplicate, and `Unknown` that the earlier messages
-        // must be loaded first. `on_checked` runs under a lock, so that two streams cannot submit the same message.
+        // The check may remember a new message, to recognise a second copy on another stream. It must not remember one that is
+        // over the offline limit, because `submit` refuses that.
         let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_offline_limit);
+        // This runs under the check's lock, so that two streams cannot both submit the same message.
         let on_checked = |seen| match seen {
             DuplicateCheck::New => self.submit(from, message),
             DuplicateCheck::Again => {
                 self.metrics.resends_recognised.inc();
-                // The original may not be committed yet.
+                // This is a duplicate, but the original may still be waiting for its commit. Finishing the step lets the
+                // duplicate be acknowledged to its sender, so first wait for the writer. `settled` returns false on a timeout.
                 let writer = self.writer.clone();
                 Step::Run(Box::pin(async move {
                     while !writer.settled().await {}
@@ -89,9 +108,11 @@ impl Router {
                 }))
             }
             DuplicateCheck::Unknown => {
+                // The recipient's earlier messages from this sender must be loaded first.
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
                 let reads = self.history_reads.clone();
                 let (sender, to) = (message.from, message.to);
+                // If only messages in transit between two members can be duplicates, `load` needs no more than this many.
                 let max_in_flight = self.config.borrow().limits.stanzas_in_progress_max();
                 load_and_reroute(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
@@ -133,8 +154,8 @@ impl Router {
                 if Box::pin(is_stored(&resends, &reads, &writer, &from, &stanza)).await {
                     return StepOutcome::Done;
                 }
-                // The original may be only in a room's archive, or at the recipient's home. `resource-constraint` would claim
-                // that it was not stored, so say that it may have arrived.
+                // The original may still exist where `is_stored` does not look: in a room's archive, or at the recipient's home.
+                // `resource-constraint` would tell the client that it was not stored, so report that it may have arrived.
                 if error.condition == StanzaCondition::ResourceConstraint {
                     error = unconfirmed();
                 }
@@ -172,7 +193,8 @@ impl Router {
     }
 }
 
-/// Whether the account is known to have sent this message before.
+/// Whether the account is known to have sent this message before. It loads the account's recent messages if necessary, and
+/// returns false if that fails.
 async fn is_stored(
     resends: &Resends,
     reads: &HistoryReads,

@@ -1,10 +1,18 @@
 //! The rules that a message passes before it is stored or delivered: first the sender's, then the recipient's.
 //!
 //! The pipeline does no I/O. If it needs data that is not in memory, it returns a [`Next`] that tells the caller what to load.
+//! Otherwise it returns a `Message` that lists everything to store and deliver, or a refusal.
 //!
-//! A message is stored with one *row* for each account that keeps it. A row is a *debt*, and its message is *owed*, if it must be
-//! kept until a client acknowledges it. A *resend key* lets a client's resend be recognised without an archive row. A `Wake`
-//! names the devices that want a push notification.
+//! `Pipeline::message` applies the sender's rules, and then takes one of four paths: `to_room`, `to_other_member`,
+//! `to_remote_domain`, or `incoming` for a recipient on this member. Only `incoming` applies the recipient's rules. All four get
+//! an `Outgoing`, named `out`, with the two addresses and the sender's account, if this member processes it.
+//!
+//! A message is stored with one *row* for each account that keeps it. A row is *archived* if archive queries return it. It is a
+//! *debt*, and its message is *owed*, if it must be kept until a client acknowledges it. A row can be both.
+//!
+//! A client that has missed an acknowledgement may send a message again. The duplicate is normally recognised by the original's
+//! archive row. If there is no such row, a digest of the message is stored instead, the *resend key*. A `Wake` names the devices
+//! that want a push notification.
 
 mod amp;
 mod outgoing;
@@ -123,6 +131,8 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
         }
+        // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They
+        // depend on the decision below and can replace it, so keep copies of the values that it consumes.
         let amp_input = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
         let mut next = match destination.host() {
             _ if sides == Sides::Sender => self.to_other_member(&outgoing, stanza),
@@ -132,6 +142,7 @@ impl Pipeline {
         if let Some((stanza, recipient)) = amp_input {
             next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
         }
+        // The events for hooks are attached to the message, so that they are stored in the same commit.
         if let Next::Deliver(message) | Next::Commit(message) = &mut next {
             let is_offline = || destination.host().is_some() && !self.is_connected(to);
             let hooks = &self.sessions.hooks;
@@ -149,6 +160,7 @@ impl Pipeline {
 
     /// The sender's side of a message whose recipient's side is processed by another member.
     fn to_other_member(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        // A sender who is not of a local host has no side to store.
         let Some(host) = out.config.host(out.from.domain()) else {
             return Next::CrossMember(Message::new(stanza, out.from.clone(), out.to.clone()));
         };
@@ -158,7 +170,8 @@ impl Pipeline {
         }
     }
 
-    /// The sender's archive row, resend key and carbons for a message whose recipient is not on this member.
+    /// The sender's archive row, resend key and carbons for a message whose recipient is not on this member. Only a message that
+    /// is *storable* (of a kind that would be stored for an offline user) and has no row gets a resend key.
     fn sender_side(
         &self,
         host: &Host,
@@ -236,7 +249,8 @@ impl Pipeline {
         })
     }
 
-    /// The cached accounts of the sender and the recipient, or the accounts that must be loaded first.
+    /// The cached accounts of the sender and the recipient, or the accounts that must be loaded first. An account is `None` if it
+    /// does not exist, or if this member does not process its side.
     fn cached_accounts(
         &self,
         config: &Config,
@@ -270,8 +284,11 @@ impl Pipeline {
     }
 
     /// The recipient's side for a local account: existence, blocking, RFC 6121 §8.5, archiving and the offline limits. `to` is
-    /// `None` for an unknown address, and for an anonymous user, who has sessions but no account. An account without full trust
-    /// remembers the sender in `correspondents`, so that the spam limits let it reply.
+    /// `None` for an unknown address, and for an anonymous user, who has sessions but no account.
+    ///
+    /// Only a debt for an offline recipient is checked against the offline limits. If it fits, `Counted` adds it to the backlog
+    /// before its commit, so that a burst of messages cannot exceed the limits. If not, it is just marked `over_offline_limit`.
+    /// The router refuses it later, unless it turns out to be a resend of a message that is already stored.
     fn incoming(&self, host: &Host, out: &Outgoing<'_>, to: MaybeAccount, stanza: Stanza) -> Next {
         let kind = stanza.message_type();
         let is_anonymous = to.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
@@ -283,8 +300,10 @@ impl Pipeline {
             if self.refuses(out, cached, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
             }
+            // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
         }
+        // This makes the recipient's row a debt even if a client is online, because it may fail before it acknowledges.
         let store_offline =
             recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
         let (verdict, reachable) = self.verdict(out.to, kind, store_offline);
@@ -393,7 +412,8 @@ impl Pipeline {
         }
     }
 
-    /// The verdict of RFC 6121 §8.5, and whether any resource receives messages for the bare JID.
+    /// Decides by RFC 6121 §8.5 whether to deliver, refuse or drop a message. Also returns whether the account is *reachable*:
+    /// whether any of its resources receives messages for the bare JID.
     fn verdict(&self, to: &Jid, kind: MessageType, store_offline: bool) -> (Verdict, bool) {
         self.sessions.with(to.bare_str(), |entry| {
             let sessions = entry

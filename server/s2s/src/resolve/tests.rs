@@ -1,4 +1,11 @@
 //! Tests of DNS resolution and connection order, against a local name server that also gives failing and hostile answers.
+//!
+//! A `Finder` turns a domain into *targets*, the servers to try. It merges the SRV records of `_xmpp-server` (STARTTLS) and
+//! `_xmpps-server` (direct TLS). The SRV target `.` means that the service is not offered. Without any SRV record, the domain's
+//! own address is used, with port 5269.
+//!
+//! There are two kinds of failure. `nothing` is permanent: DNS has said that no server exists. `unknown` may be temporary, for
+//! example because a lookup has failed.
 
 use std::path::Path;
 
@@ -26,7 +33,7 @@ fn ipv4(address: &str) -> RData {
     RData::A(A(address.parse().expect("an address")))
 }
 
-/// A resolver whose name server gives these responses. Names have no trailing dot.
+/// A resolver whose name server answers each question by calling `zone` with the name, without its trailing dot, and the type.
 async fn finder(zone: impl Fn(&str, RecordType) -> DnsAnswer + Send + 'static) -> Finder {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
     let server = socket.local_addr().expect("bound");
@@ -42,6 +49,7 @@ async fn finder(zone: impl Fn(&str, RecordType) -> DnsAnswer + Send + 'static) -
             let mut answer = Message::response(asked.metadata.id, OpCode::Query);
             answer.metadata.response_code = code;
             answer.metadata.recursion_available = true;
+            // As in a real answer, the records after a CNAME belong to the name that it points to.
             let mut owner = query.name().clone();
             answer.add_query(query);
             for data in records {
@@ -161,9 +169,13 @@ async fn a_dns_failure_is_not_permanent() {
         _ => answer_with(vec![]),
     })
     .await;
+    // One of the two SRV lookups fails. That is harmless if the other finds a server. If it does not, and the domain has no
+    // address, the failed lookup might have found one.
     assert_eq!(find(&finder, "half.example").await, "one.example:5269");
     assert_eq!(find(&finder, "ill.example").await, "unknown");
+    // Both SRV lookups fail, so the domain's own address is used.
     assert_eq!(find(&finder, "old.example").await, "old.example:5269");
+    // There is no SRV or A record, but the failed AAAA lookup might have found an address.
     assert_eq!(find(&finder, "addressless.example").await, "unknown");
 }
 
@@ -184,8 +196,10 @@ async fn configured_addresses_override_dns() {
         host: host.to_owned(),
         port,
         direct,
+        // This means that the operator has set `address`. Here that happens to be the one domain with direct TLS.
         is_configured: direct,
     };
+    // A domain's entry also applies to its subdomains.
     let found = finder.targets(&config, "rooms.x.example").await;
     assert_eq!(found, Ok(vec![target("127.0.0.9", 7, true)]));
     let found = finder.targets(&config, "y.example").await;
@@ -194,7 +208,7 @@ async fn configured_addresses_override_dns() {
 
 #[tokio::test]
 async fn private_addresses_from_dns_are_refused() {
-    // On the first address, the port is bound but not listening.
+    // The name has two addresses. On the first, the port is bound but not listening, so a connection must use the second.
     let not_listening = TcpSocket::new_v4().expect("a socket");
     not_listening
         .bind("127.0.0.1:0".parse().expect("an address"))
@@ -229,7 +243,7 @@ async fn private_addresses_from_dns_are_refused() {
     for _ in 0..2 {
         let connected = finder.connect(&config, &target).await.expect("connects");
         assert_eq!(connected.peer_addr().ok(), listener.local_addr().ok());
-        // An address that the operator configured is used even if its network is not allowed.
+        // The second round shows that an address that the operator has configured is used even if its network is not allowed.
         config.federation.networks.clear();
         target.is_configured = true;
     }
@@ -254,6 +268,8 @@ fn srv_records_are_shuffled_by_weight() {
             record(60, "heavy."),
         ]
     };
+    // `in_order` draws one random number for each record, and sorts by `-ln(1 - draw) / weight`, with 0.01 for a weight of 0.
+    // With equal draws, the heaviest record is first. A small enough draw puts any record first.
     let order = |draws: [f64; 3]| {
         let mut draws = draws.into_iter();
         let targets = in_order(all(), || draws.next().expect("one for each"));
@@ -262,6 +278,7 @@ fn srv_records_are_shuffled_by_weight() {
     assert_eq!(order([0.5; 3]), ["heavy", "light", "none"]);
     assert_eq!(order([0.5, 0.01, 0.9]), ["light", "heavy", "none"]);
     assert_eq!(order([0.0, 0.5, 0.5]), ["none", "heavy", "light"]);
+    // The number of targets is limited, and repeated ones are listed once.
     let many = (0..500).map(|at| record(1, &format!("m{at}.")));
     assert_eq!(in_order(many.collect(), random_fraction).len(), MAX_TARGETS);
     let same = (0..500).map(|_| record(1, "same."));

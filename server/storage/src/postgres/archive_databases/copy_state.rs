@@ -1,10 +1,16 @@
 //! Decides whether an archive database has exactly the rows that have moved to it.
 //!
-//! After restores, a copy can have gaps anywhere, and rows that the main database does not know. So both sides keep a checksum of
-//! the moved rows' positions, which are never reused.
+//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database. The *mover*, a background task,
+//! writes the copy and then deletes the originals, which makes the rows *moved*. The main database records this in the owner's
+//! `Placement`: the moved rows are those above `deleted_up_to`, where retention has got to, and up to `moved_up_to`.
 //!
-//! A *copy* is the set of one account's or room's rows in an archive database. The *mover*, a background task, writes it and
-//! then deletes the originals, which makes the rows *moved*. The *placement* is the main database's record of that progress.
+//! Both databases have a record of each copy. The main one has an `Assignment`, named `copy` here, and the archive database has a
+//! `CopyState`. An owner has a second assignment while its rows are being transferred to another archive database.
+//!
+//! After either database was restored from a backup, a copy can have gaps anywhere, and rows that the main database does not
+//! know. So the placement has a checksum of the moved rows' positions, which are never reused, and the copy must yield the same.
+//! To avoid reading all rows for each check, the `CopyState` caches the checksum of a range of positions, the *checked range*.
+//! Only the rows between the ends of that range and the ends of the moved rows are then read.
 
 use serde::Deserialize;
 use sqlx::AssertSqlSafe;
@@ -29,10 +35,12 @@ pub(super) fn checksum(positions: impl Iterator<Item = i64>) -> i64 {
 pub(super) struct CopyState {
     /// When the owner was assigned to this database. It distinguishes this copy from those of earlier assignments.
     assigned_at: i64,
+    /// The position up to which this database has received the rows. After a restore, it can differ from the assignment's.
     copied_up_to: i64,
-    /// The number of the last amendment (a tombstone or a new peer) that was applied.
+    /// The number of the last amendment that was applied. An amendment changes a row that may already have been copied: it
+    /// replaces the message with a tombstone, or changes the address of the other party.
     pub amended: i64,
-    /// Rows up to here may have been deleted.
+    /// This database may have deleted the rows up to here. It does so some time after the placement has recorded the deletion.
     deleted_up_to: i64,
     /// The rows above `checked_after` and up to `checked_up_to` have this checksum. The mover changes no row in that range.
     checksum: i64,
@@ -41,7 +49,8 @@ pub(super) struct CopyState {
 }
 
 impl CopyState {
-    /// Reads the row as JSON, because a database may still lack the columns of `additions.sql`.
+    /// Reads the row as JSON, because a database with an older schema lacks the columns that `additions.sql` adds. Missing fields
+    /// are 0.
     pub(super) async fn read(
         archive: &mut Lease,
         owner: AccountId,
@@ -54,7 +63,7 @@ impl CopyState {
             .map_err(|error| Error::Corrupt(error.to_string()))
     }
 
-    /// Whether the copy belongs to this assignment or a later one, and rows were copied up to a position.
+    /// Whether the copy has received the rows up to `pos`, and is not left over from an assignment before `copy`.
     pub(super) fn reaches(&self, copy: &Assignment, pos: i64) -> bool {
         self.assigned_at >= copy.assigned_at && self.copied_up_to >= pos
     }
@@ -70,12 +79,15 @@ impl CopyState {
             return Ok(false);
         }
         let Some(expected) = placement.checksum else {
+            // The checksum is unknown after version 0.2.0 has changed the rows, or the operator has accepted a loss. All that can
+            // be checked is that the copy has not deleted rows that the placement still counts as moved.
             return Ok(self.deleted_up_to <= placement.deleted_up_to);
         };
         Ok(self.checksum_of(archive, placement, copy).await? == expected)
     }
 
-    /// The checksum of the moved rows in the copy. It usually reads only the rows by which they differ from the checked range.
+    /// The checksum of the moved rows in the copy. It is usually derived from the cached one, by reading only the rows by which
+    /// the moved rows differ from the checked range.
     pub(super) async fn checksum_of(
         &self,
         archive: &mut Lease,
@@ -86,17 +98,19 @@ impl CopyState {
             return Ok(0);
         };
         let owner = placement.owner;
+        // Shift both ends of the checked range to the new bounds. Either amount is negative if its end moves backwards.
         let added = checksum_between(archive, owner, self.checked_up_to, up_to).await?;
         let removed = checksum_between(archive, owner, self.checked_after, after).await?;
         let checksum = self.checksum + added - removed;
-        // After a mismatch, all rows are read, unless the loss is already known or the copy is still being filled.
+        // A result that matches the placement is trusted. A mismatch is no surprise if the mover has already found rows missing
+        // (`is_missing`), or if the copy is still being filled, so it is not worth a full read then.
         if placement.checksum == Some(checksum)
             || placement.is_missing
             || up_to < placement.moved_up_to
         {
             return Ok(checksum);
         }
-        // Version 0.2.0 does not update the stored checksum, and may have changed the rows that it covers.
+        // Otherwise the cached checksum may be stale, because version 0.2.0 changes rows without updating it. Read all rows.
         checksum_between(archive, owner, after, up_to).await
     }
 
@@ -127,13 +141,15 @@ pub(super) async fn has_all_rows(
     Ok(placement.checksum.is_none_or(|expected| found == expected))
 }
 
-/// The bounds of the moved rows that a copy should have by now, if there are any.
+/// The range that a check must cover now, as `(after, up_to)`: the moved rows, as far as they have been copied for this
+/// assignment. It is `None` if there are no such rows.
 fn checked_range(placement: &Placement, copy: &Assignment) -> Option<(i64, i64)> {
     let up_to = placement.moved_up_to.min(copy.copied_up_to);
     (placement.deleted_up_to < up_to).then_some((placement.deleted_up_to, up_to))
 }
 
-/// The checksum of the rows up to the position `to`, less that of the rows up to `from`.
+/// The checksum of the rows above the position `from` and up to `to`. If `to` is the lower one, it is the negated checksum of the
+/// rows between the two.
 async fn checksum_between(
     archive: &mut Lease,
     owner: AccountId,
