@@ -2,10 +2,15 @@
 //! sends numbered frames. The frames of one opening must all arrive, once and in order. None may
 //! come from an earlier opening or from a run known to be dead, and a lost peer must be reported.
 //!
-//! A *channel* is a named stream of messages (*frames*) between two members. A *run* is one process of a member,
-//! identified by its *incarnation*. It is *dead* once the cluster has committed its end, for example after its lease
-//! expired. `World` is the simulated cluster, and `trace.violated` fails the test.
-//! A process's tasks run behind its *gate*, through which the test pauses or kills them.
+//! A *channel* is a named stream of messages (*frames*) between two members. An *opening* is one use of it, from the call that
+//! opens it until it closes. A *run* is one process of a member, identified by its *incarnation*, a number that is higher for
+//! later runs. A run is *dead* once the cluster has committed its end, for example after its lease expired.
+//!
+//! While a talker receives, it also *polls* its own store for the state of the peer's run. The test's time limits are counted in
+//! these polls, so that a pause of the talker's own process adds only one poll, however long it lasts.
+//!
+//! `World` is the simulated cluster, and `trace.violated` fails the test. A process's tasks run behind its *gate*, through which
+//! the test pauses or kills them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -133,6 +138,8 @@ impl Talker {
         tokio::join!(biased; sending, self.listen(receiver));
     }
 
+    /// Checks the frames of one opening until the channel closes. The channel must close in time if the peer falls silent or its
+    /// run dies, and must then report the run that sent the frames.
     async fn listen(&mut self, mut receiver: ChannelReceiver) {
         let mut state = Opening::default();
         let peer = receiver.peer();
@@ -158,7 +165,8 @@ impl Talker {
             }
             let overdue =
                 state.silent_polls > STALE_POLLS_MAX || state.dead_polls > STALE_POLLS_MAX;
-            // A dead run gets no notifications, and may not have been restarted yet.
+            // The channel may stay open if this talker's own run is dead or its store has failed (`should_exit`). Such a process
+            // is no longer notified of lost peers, and the test may not have restarted it yet.
             if overdue && !self.world.should_exit(self.number) {
                 return self.violated(format!(
                     "still open although the sender of {:?} is gone",
@@ -174,6 +182,8 @@ impl Talker {
         };
         let last_of_any_opening = self.last.replace(frame_id);
         let previous = state.last.replace(frame_id);
+        // Within an opening, each frame has the next number. The first frame has the number 0, and must belong to a later opening
+        // or run of the sender than all frames before it.
         let follows = match previous {
             Some(previous) => {
                 let number = previous.number + 1;
@@ -219,7 +229,7 @@ struct Opening {
 }
 
 impl Opening {
-    /// Before the first frame the peer may not have opened the channel yet.
+    /// Counts one poll. Nothing is counted before the first frame, because the peer may not have opened the channel yet.
     fn poll_peer(&mut self, store: &Store, peer: MemberId) {
         let Some(FrameId { run, .. }) = self.last else {
             return;
@@ -230,6 +240,9 @@ impl Opening {
         let known = members
             .filter(|member| member.member == peer)
             .find_map(|member| member.run);
+        // `known` is the peer's latest run that this store knows of, and whether that run is live. The sender's run is certainly
+        // dead only if it is that run and not live, or if a later run has registered. Otherwise it is live, or this store has not
+        // learned of it yet.
         let may_be_live = known.is_none_or(|(known, live)| known.0 < run || known.0 == run && live);
         self.dead_polls = if may_be_live { 0 } else { self.dead_polls + 1 };
     }

@@ -1,4 +1,12 @@
 //! XEP-0045 §8, §9: reading and changing the lists of roles and affiliations. A request is applied completely or not at all.
+//!
+//! A *rank* is a user's affiliation together with the role. Affiliations are ordered: outcast, none, member, admin, owner. Roles
+//! exist only in memory, whereas the room stores an `Entry` for each account or domain with an affiliation. The entry also holds
+//! the reserved nickname, the MUC/Sub subscription, and whether a request for membership is `pending`. A change to any of these
+//! is therefore written as a whole new entry, in the form of a database *row* (`RoomAffiliation`).
+//!
+//! The handlers do no I/O. They check every item of a request, collect the changes in `RankChanges`, and add the replies and
+//! database writes to `Effects`, which the caller carries out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,6 +104,7 @@ impl Room {
             Affiliation::Outcast => false,
             // Nobody else may see the outcasts, or any list of a room that hides real JIDs.
             _ if list <= Affiliation::None || !self.config.shows_jids => false,
+            // For a user without an affiliation, the room's configuration names the roles that may read the lists.
             Affiliation::None => self.config.member_list.has(requester.role),
             Affiliation::Member | Affiliation::Admin => true,
         }
@@ -116,8 +125,12 @@ impl Room {
         for change in admin::changes(query).map_err(malformed)? {
             match change {
                 admin::Change::Role { nick, role, reason } => {
+                    // Nicknames are compared by their key, a normalised form. An invalid one gets the empty key, which nobody
+                    // has.
                     let key = nick::key(&nick).unwrap_or_default();
-                    // A kick also ends a subscription (MUC/Sub). A subscriber who has not joined has no role to change.
+                    // A kick (the role `None`) also ends the user's subscription. `ended` is the row that does so, if there is a
+                    // subscription and the requester may kick that user. A subscriber who has not joined has no role to change,
+                    // so the row is then the only change.
                     let ended = self
                         .kicked_subscriber(requester, &key)
                         .filter(|_| role == Role::None);
@@ -126,7 +139,8 @@ impl Room {
                             .roles
                             .push(self.new_role(input, requester, &nick, role, reason)?);
                     }
-                    // Later rows win, so an affiliation in the same request takes precedence.
+                    // Of several rows for one user, the last wins. This one goes first, so that it does not undo an affiliation
+                    // that the same request sets.
                     if let Some(ended) = ended {
                         ranks.affiliations.insert(0, ended);
                     }
@@ -143,6 +157,7 @@ impl Room {
                     let current = current.map_or(Affiliation::None, |entry| entry.affiliation);
                     affiliation::may_change(requester.affiliation, own, current, affiliation)
                         .map_err(refuse)?;
+                    // The notice to the affected user goes into `then`, the effects that follow once the change is applied.
                     if current != affiliation {
                         let notification = self.affiliation_notice(&account, affiliation, input);
                         let post =
@@ -156,7 +171,8 @@ impl Room {
         self.store_ranks(ranks, out)
     }
 
-    /// Stores changed affiliations before applying them. A change of roles alone applies at once.
+    /// Stores changed affiliations before applying them. A change of roles alone applies at once. `NO_LONGER_MEMBER` is only the
+    /// status code for occupants whom a change removes because their membership has ended.
     pub(crate) fn store_ranks(
         &mut self,
         ranks: RankChanges,
@@ -171,6 +187,7 @@ impl Room {
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
         }
+        // `None` leaves the room's settings as they are. `update` is applied in memory once `change` has been stored.
         let change = Change::Set(None, ranks.affiliations.clone());
         let update = Box::new(Update::RankChanges(ranks));
         out.0.push(Effect::Store(change, update));
@@ -200,8 +217,8 @@ impl Room {
         Ok(NewRole { key, role, reason })
     }
 
-    /// Builds the new affiliation entry for an account or a domain. Without `nick`, the reserved nickname is kept, and an empty
-    /// one releases it.
+    /// Builds the new row for an account or a domain, and returns it with the bare JID. Without `nick`, the reserved nickname is
+    /// kept, and an empty one releases it.
     fn new_entry(
         &self,
         jid: &Jid,
@@ -233,6 +250,8 @@ impl Room {
                 refuse(StanzaCondition::Conflict).text("this nickname is reserved by another user")
             );
         }
+        // The old entry contributes only its hats (XEP-0317) and its subscription. `stored` drops the subscription if no nickname
+        // is left.
         let entry = Entry {
             affiliation,
             nick,
@@ -242,8 +261,10 @@ impl Room {
         Ok((entry.stored(account.as_str()), account))
     }
 
-    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `demoted_to`,
-    /// unless `changes` already has a row for them from the form's other list.
+    /// §10.5, §10.8: turns a configuration form's complete list of admins or of owners into rows, and adds them to `changes`.
+    ///
+    /// Users who are no longer listed get the affiliation `demoted_to`, unless `changes` already has a row for them from the
+    /// form's other list. A user can thus move from one list to the other, whichever list is handled first.
     pub(crate) fn changes_from_list(
         &self,
         affiliation: Affiliation,
@@ -268,6 +289,8 @@ impl Room {
                 .entry(jid.to_owned())
                 .or_insert_with(|| demoted.stored(jid));
         }
+        // Listed users get a row unless they already have the affiliation themselves: `own` ignores that of their domain. The new
+        // affiliation also settles a pending request for membership.
         for jid in wanted
             .into_iter()
             .filter(|jid| self.affiliations.own(jid) != affiliation)

@@ -1,7 +1,13 @@
 //! Routes the incoming streams of remote servers and external components.
 //!
 //! Any cluster member accepts them. A server's stream is forwarded to the member that serves its domain (the *home*), and a
-//! component's stream to the *keeper*, the member that serves all components. A *wire* is a byte stream between members.
+//! component's stream to the *keeper*, the member that serves all components. A *wire* is a byte stream between members. It is
+//! opened with a *kind*, one of the constants below, and a *state* that describes the connection to the other member.
+//!
+//! There are two ways to forward. A connection for the keeper is *relayed* untouched, including its TLS. A server's stream is
+//! normally *handed* on instead, because its domain is known only from the stream header: the accepting member terminates TLS and
+//! reads the header, and then passes the decrypted stream to the home. The state carries the server's certificates and the bytes
+//! that were already read, so that the home can answer the header and authenticate the server.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -29,9 +35,9 @@ use crate::server::listeners::StreamKind;
 
 /// Wire kind (the first byte of a wire): a component, whose TLS terminates at the keeper.
 pub(crate) const COMPONENT: u8 = b'k';
-/// Wire kind: a remote server whose TLS terminates at the keeper. Used until the keeper has announced whether it takes slots.
+/// Wire kind: a remote server whose TLS terminates at the keeper. It is a fallback, which `Member::accept_stream` explains.
 pub(crate) const SERVER: u8 = b's';
-/// Wire kind: a remote server whose TLS terminates at the forwarding member.
+/// Wire kind: a remote server's stream that is handed to its domain's home. Its TLS terminates at the forwarding member.
 pub(crate) const SERVER_HANDED: u8 = b'S';
 /// The delay between attempts to reach a domain's home.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -72,6 +78,7 @@ impl StreamHandlers {
 struct Connection {
     socket: Box<dyn stream::Bytes>,
     peer: SocketAddr,
+    /// Counts the connection against the listener's limits until it is dropped. Only the member that admitted it has one.
     permit: Option<ConnectionPermit>,
 }
 
@@ -121,14 +128,16 @@ async fn serve(
 }
 
 impl Member {
-    /// Serves or forwards a connection from a local listener.
+    /// Serves or forwards a connection from a local listener. Here and below, the `Option` only lets `?` give up the connection.
     pub async fn accept_stream(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
         let (location, views) = (
             self.election.get()?.wait_for_keeper().await,
             self.peers.views()?,
         );
-        // A server's stream normally starts here, because its domain is not known yet. It goes to the keeper only if that is
-        // missing from `runs`, the runs that have announced whether they take slots.
+        // A server's stream normally starts here, because its domain is not known yet. The exception is a keeper whose run
+        // (process) is missing from `runs`. Each run publishes whether it is ready to take slots, and is listed there only from
+        // then on. Until then, the keeper gets no requests for slots from this member, and servers' connections are relayed to it
+        // whole.
         let goes_to_keeper = |keeper: &Link| match stream_kind {
             StreamKind::Server(_) => !views.borrow().runs.contains(&keeper.peer.0),
             StreamKind::Component(_) => true,
@@ -201,10 +210,12 @@ impl Member {
         stop.run_until_cancelled(relaying).await.map(drop)
     }
 
-    /// Forwards a stream to its domain's home. Retries while the domain is moving between members.
+    /// Forwards a stream to its domain's home. Retries while the domain is moving between members. The stream's header is still
+    /// unanswered, so the remote server notices only a delay.
     async fn hand_on(&self, servers: &Federation, mut forwarded: StreamToForward) -> Option<()> {
         let seconds = self.setup.reloader.current().federation.attempt_seconds;
         let deadline = Instant::now() + Duration::from_secs(seconds.into());
+        // The permit is kept here, so that the connection counts against this member's limits for as long as it is open.
         let (slot, _permit) = (
             self.peers.slot_of_domain(&forwarded.domain),
             forwarded.permit.take(),
@@ -221,7 +232,8 @@ impl Member {
             let home = self.peers.views()?.borrow().home(slot);
             if let Some(link) = self.election.get()?.link(home) {
                 let mut wire = link.open(requests::purpose(SERVER_HANDED, &forwarded.state));
-                // The first byte of the home's stream header shows that the home has accepted the stream.
+                // The first byte of the home's stream header shows that the home has accepted the stream. A member that is no
+                // longer the home drops the wire instead, and the loop tries again.
                 if let Ok(first_byte) = timeout_at(deadline, wire.read_u8()).await.ok()? {
                     forwarded.connection.write_u8(first_byte).await.ok()?;
                     return self.relay_handed(forwarded, home, wire).await;
@@ -239,6 +251,7 @@ impl Member {
         home: Run,
         wire: WireEnd,
     ) -> Option<()> {
+        // The home has the state now, so its memory is freed for the lifetime of the stream.
         drop(forwarded.state);
         let mut relaying = pin!(eider_cluster::relay(forwarded.connection, wire));
         let stop = self.setup.lifecycle.soft_stop();

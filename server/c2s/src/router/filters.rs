@@ -1,7 +1,11 @@
 //! Asks the hooks that filter messages and room joins, before a stanza is routed (`core/src/hooks/filters.rs`).
 //!
-//! In a cluster, only the member that first receives a stanza calls the hook. It does not keep the recipient from moving to
-//! another member while it waits.
+//! A *hook* is an external service that the operator has configured, and a *question* is the prepared calls to the hooks that
+//! filter one stanza. Two other checks come before the hooks. *Barriers* are the hosts' options that restrict whom their users
+//! can reach. *Restrictions* are the spam limits and the contact policy of a local sender.
+//!
+//! In a cluster, only the member that first receives a stanza calls the hooks. Routing has not begun at that point, so a slow
+//! hook does not keep the recipient's account from moving to another member.
 
 use std::sync::Arc;
 
@@ -18,6 +22,7 @@ use futures_util::future::BoxFuture;
 use super::privileged::wraps_message;
 use super::{Router, StepOutcome, answer, refuse};
 
+/// The error reply to a refused stanza, or `None` if the stanza must not be answered with an error.
 pub(super) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     let reply = error_reply(stanza, error)?;
     if reply.kind() != Kind::Presence || !stanza.has("x", ns::MUC) {
@@ -29,8 +34,11 @@ pub(super) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
 }
 
 impl Router {
-    /// Checks a session's stanza against the account's restrictions and the filter hooks. Returns `None` if neither applies. The
-    /// future yields `StepOutcome::Reroute` if the stanza is allowed.
+    /// Checks a session's stanza against the account's restrictions and the filter hooks. Returns `None` if neither applies, so
+    /// that the caller can route the stanza at once.
+    ///
+    /// The future yields `StepOutcome::Done` if the stanza needs no more work, and `StepOutcome::Reroute` if it is allowed. The
+    /// session then routes it without calling this function again.
     pub fn filter(
         &self,
         from: &Arc<SessionHandle>,
@@ -63,19 +71,24 @@ impl Router {
                 None => Ok(()),
             }
         };
+        // A refusal is sent to the client, unless the stanza is a resend of a message that is already stored. The original was
+        // accepted in that case, so an error would be wrong.
         Some(self.refuse_unless_stored(from, stanza, Box::pin(decision)))
     }
 
-    /// Whether the filters allow a stanza from a remote server or a component. If not, its sender has been answered.
+    /// Whether the filters allow a stanza from a remote server or a component. If not, this function has dealt with the refusal,
+    /// and the caller drops the stanza.
     pub(super) async fn allows_arrival(&self, stanza: &Stanza) -> bool {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return true;
         };
+        // The updates of a ban list to which this server subscribes are not filtered.
         if self.rooms.ban_lists().is_notice(to, stanza) {
             return true;
         }
         let config = self.config.borrow().clone();
-        // A message that a component sends for an account is filtered as that account's.
+        // A privileged component can send a message for an account by wrapping it (XEP-0356). The hooks then see the inner
+        // message, with the account as its sender.
         let is_for_account =
             config.component(from.domain()).is_some() && wraps_message(&config, stanza);
         let wrapped = is_for_account.then(|| privilege::message(stanza)).flatten();
@@ -85,7 +98,8 @@ impl Router {
         let Some(question) = hooks.about_stanza(sender, filtered, None) else {
             return true;
         };
-        // No hook sees a stanza that a barrier stops.
+        // No hook may see a stanza that a barrier stops. `visitor` represents the remote sender as a session that can be
+        // answered.
         let barriers = &self.policy.barriers;
         if filtered
             .to()
@@ -108,7 +122,8 @@ impl Router {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
-        // A remote room removes an occupant who answers with an error.
+        // A remote room removes an occupant who answers with an error. An account therefore sends no error for the kinds of
+        // stanza that a room may have sent.
         let may_be_from_room = match stanza.kind() {
             Kind::Message => matches!(
                 stanza.message_type(),

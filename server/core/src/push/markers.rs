@@ -1,13 +1,18 @@
 //! Writes and deletes *markers*: the database rows that record which devices still need a push notification. They are read after
 //! a restart, or when an account moves to this cluster member.
 //!
+//! An *event* is something that a device must be notified of, and a `Summary` describes it. A `Wake` is an event with the devices
+//! of one account that want it. Besides messages and calls there are *silent* events, which show nothing: `Clear` removes the
+//! notification of a chat, `Resume` makes the app connect, and `Badge` updates its unread count.
+//!
 //! A stored message's markers are written in the same commit as the message. The markers of other events are written here, if the
-//! event is still queued at the next periodic flush.
+//! event is still queued at the next periodic *flush*. The in-memory queue of events (`queue.rs`) does no I/O. It only collects
+//! the markers to write, and those to delete because no event needs them any more, and the flush carries that out.
 //!
-//! A device has a marker for each chat. The marker's key is a hash, and its summary names the device. Version 0.2 expects one
-//! marker whose key is the device's id, so that form is written until all members have been upgraded.
-//!
-//! A `Wake` is an event (described by its `Summary`) with the devices of one account that want to be notified of it.
+//! A marker is a `PushDue`, identified by its account and a *marker key*. The key is a hash of the device's id and the kind of
+//! event, so that a device has one marker for each chat, for example. The id itself is stored in the marker's summary. Version
+//! 0.2 expects a single marker whose key is the device's id, so that form is written until all members have been upgraded. The
+//! type `Key` is something else: an account and a device's id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +52,11 @@ pub(super) fn build((account, device): Key, marker: i64, summary: &Summary) -> P
     }
 }
 
-/// The device and the event of a marker. What has happened in its chat since then is unknown.
+/// The device and the event of a marker. Its message may have been read or retracted since the marker was written, so the event
+/// is flagged as `may_be_stale`.
 fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
     let stored: Value = serde_json::from_str(&marker.summary).ok()?;
+    // A marker from version 0.2 has no device in its summary, because its key is the device's id.
     let device = stored["device"].as_i64().unwrap_or(marker.device);
     let mut summary: Summary = serde_json::from_str(&marker.summary).ok()?;
     // A correction makes no sound, but it may have replaced the marker of a message that was never announced. Treat it as new.
@@ -62,8 +69,8 @@ fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
 }
 
 impl Push {
-    /// The markers that let a wake's notifications survive a crash. A retraction has none, because few of the devices show a
-    /// notification that it would clear.
+    /// The markers that let a wake's notifications survive a crash. A `Clear` event, such as a retraction, has none, because few
+    /// of the devices show a notification that it would clear.
     pub(super) fn markers(&self, wake: &Wake) -> Vec<PushDue> {
         let marker = |device: &i64| {
             let marker = self.marker_key(*device, &wake.summary);
@@ -116,6 +123,7 @@ impl Push {
             self.metrics.push_waiting.set(queue.count() as i64);
             (queue.take_to_write(), queue.take_to_delete())
         };
+        // After the first failure, the remaining pages are not attempted. They go back to the queue for the next flush.
         let mut is_storage_up = true;
         for page in to_write.chunks(PAGE) {
             let markers: Vec<PushDue> = page.iter().map(|(_, marker)| marker.clone()).collect();
@@ -131,6 +139,7 @@ impl Push {
             is_storage_up = is_storage_up && self.storage.push_due_clear(page).await.is_ok();
             if !is_storage_up {
                 let mut queue = self.queue.lock();
+                // A deletion carries a time, so that it spares a newer marker with the same key.
                 for (account, marker, at) in page {
                     queue.clear_later(*account, *marker, *at);
                 }
@@ -161,11 +170,14 @@ impl Push {
         tasks::spawn(self.stop.clone().run_until_cancelled_owned(reading));
     }
 
+    /// Whether this member serves the account, or is acquiring its slot.
     fn is_home(&self, account: &BareJid, arriving: &Slots) -> bool {
         let slot = self.slot(account);
         arriving.contains(&slot) || self.sessions.peers.serves(slot)
     }
 
+    /// Reads the markers of all accounts, and queues the events that belong on this member and that the queue does not know.
+    /// `after` is the last marker that was handled, so that a retry continues there.
     async fn read_markers(
         self: &Arc<Self>,
         slots: &Slots,
@@ -183,9 +195,11 @@ impl Push {
                     Some((account, (key, event))) => {
                         let is_known = self.queue.lock().knows(key, &marker);
                         if !is_known && self.is_home(&account, slots) {
+                            // `true` says that the event's marker is already in the database.
                             self.add_event(&account, key, event, true);
                         }
                     }
+                    // The account has been removed, or the marker cannot be parsed, so the marker is deleted.
                     None => {
                         (self.queue.lock()).clear_later(marker.account, marker.device, marker.at)
                     }

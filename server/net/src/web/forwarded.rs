@@ -20,9 +20,11 @@ pub struct Hop {
     pub in_the_clear: bool,
 }
 
-/// The client's address, and whether it connected without TLS. Each proxy appends its own client, so entries are trusted from the
-/// right up to the first address outside `networks`; earlier ones may be forged. If a proxy discloses no client, the proxy's
-/// address is used.
+/// The client's address, and whether it connected without TLS. `proxy` is the address that connected to this server, `networks`
+/// contains the trusted proxies, and `trusted` is the header that the operator says they write.
+///
+/// Each proxy appends the address of its own client to the header. Entries are therefore trusted from the right, up to the first
+/// address outside `networks`; earlier ones may be forged. If a proxy discloses no client, the proxy's address is used.
 pub fn client(
     headers: &HeaderMap,
     trusted: Option<ProxyHeader>,
@@ -41,6 +43,8 @@ pub fn client(
 
 /// The hops in the trusted header, nearest proxy first.
 fn hops(headers: &HeaderMap, trusted: Option<ProxyHeader>) -> Vec<Hop> {
+    // Only one of the two headers is read, because a proxy passes on whatever a client has put into the other. If the operator
+    // has named none, `X-Forwarded-For` is preferred to the standard `Forwarded`.
     let is_standard = match trusted {
         Some(trusted) => trusted == ProxyHeader::Forwarded,
         None => !headers.contains_key(X_FORWARDED_FOR),
@@ -49,7 +53,7 @@ fn hops(headers: &HeaderMap, trusted: Option<ProxyHeader>) -> Vec<Hop> {
         let elements = values(headers, header::FORWARDED.as_str());
         return elements.iter().map(|element| hop(element)).collect();
     }
-    // One scheme applies to all hops.
+    // The last value of `X-Forwarded-Proto` applies to all hops.
     let schemes = values(headers, X_FORWARDED_PROTO);
     let in_the_clear = schemes
         .first()
@@ -77,6 +81,8 @@ fn split_from_right(text: &str, separator: u8) -> Vec<String> {
     let (mut parts, mut end, mut quoted) = (Vec::new(), text.len(), false);
     for (at, byte) in text.bytes().enumerate().rev() {
         if byte == b'"' {
+            // From the right, a quote outside a string is always the string's closing quote, even after a backslash. Inside a
+            // string, a quote after a backslash is escaped, and any other is the opening quote, which ends the quoted part.
             quoted = !quoted || text[..at].ends_with('\\');
         } else if byte == separator && !quoted {
             parts.push(text[at + 1..end].trim().to_owned());

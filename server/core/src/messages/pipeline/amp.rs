@@ -1,4 +1,13 @@
-//! Applies a message's own delivery rules (XEP-0079) to what the pipeline has decided for it.
+//! Applies a message's own delivery rules (XEP-0079, Advanced Message Processing) to what the pipeline has decided for it.
+//!
+//! A sender can attach rules to a message. Each has a condition and an action, for example "if it would be stored offline, drop
+//! it". The pipeline first decides as if there were no rules, and returns that decision as a `Next`: deliver the message now
+//! (`Deliver`), store it and then deliver it (`Commit`), or do not deliver it and perhaps reply to the sender (`End`). Nothing
+//! has been stored or sent at that point. This file describes the decision as an `Outcome`, tests the conditions against it, and
+//! lets the first matching rule change the decision.
+//!
+//! A message has a *row* for each account that stores it. The sender's row is `outgoing`. The recipient's row is a *debt* if it
+//! is kept until a client acknowledges the message, which is also the case for a recipient who is online.
 
 use eider_config::Feature;
 use eider_xmpp::payload::amp::{Action, Condition, Deliver, MatchResource, Rules};
@@ -26,6 +35,8 @@ impl Outcome {
     /// The outcome for a local recipient. Sessions that hide their presence from the sender count as offline (`seems_offline`),
     /// so that the rules do not reveal them.
     fn of_local(out: &Outgoing<'_>, next: &Next, seems_offline: SeemsOffline) -> Outcome {
+        // `message` is `None` if the pipeline has refused or dropped the message. One that exceeds the recipient's offline limit
+        // is refused later, so it counts as undelivered too.
         let message = match next {
             Next::Deliver(message) | Next::Commit(message) if !message.over_offline_limit => {
                 Some(message)
@@ -34,14 +45,18 @@ impl Outcome {
         };
         let recipients = message.and_then(|message| message.recipients);
         let deliver = match message {
+            // `owed` is set only if the recipient is offline, and the message is stored for later.
             Some(message) if message.owed.is_some() => Deliver::Stored,
+            // The recipient is online but hidden. A message with a debt would have been stored for an offline recipient, so the
+            // rules must see that outcome.
             Some(message) if seems_offline.account && message.rows.iter().any(|row| row.debt) => {
                 Deliver::Stored
             }
             _ if recipients.is_some() && !seems_offline.account => Deliver::Direct,
             _ => Deliver::None,
         };
-        // §3.3.3: for a bare JID, only offline storage counts as an exact match.
+        // §3.3.3: for a bare JID, only offline storage counts as an exact match. For a full JID, the addressed resource must get
+        // the message.
         let is_exact = if out.to.is_bare() {
             (deliver != Deliver::None).then_some(deliver == Deliver::Stored)
         } else {
@@ -70,6 +85,7 @@ impl Outcome {
         match condition {
             Condition::Deliver(method) => self.deliver == Some(method),
             Condition::ExpireAt(end) => end <= eider_base::clock::timestamp().0,
+            // Any session of a local account gets the message now. For a remote recipient, `is_exact` is `None`.
             Condition::MatchResource(MatchResource::Any) => {
                 self.is_exact.is_some() && self.deliver == Some(Deliver::Direct)
             }
@@ -80,7 +96,8 @@ impl Outcome {
 }
 
 impl Pipeline {
-    /// Replaces `next` with the action of the first rule whose condition is met. In a cluster, the recipient's member does this.
+    /// Changes `next` by the action of the first rule whose condition is met. `recipient` is the recipient's account, if it is
+    /// local and exists.
     pub(super) fn apply_rules(
         &self,
         out: &Outgoing<'_>,
@@ -88,6 +105,8 @@ impl Pipeline {
         stanza: &Stanza,
         mut next: Next,
     ) -> Next {
+        // The other variants of `Next` ask the caller to load data and run the pipeline again, or to pass the message on. With
+        // `Sides::Sender`, the recipient's home is another cluster member, which applies the rules itself.
         let is_decided = matches!(next, Next::Deliver(_) | Next::Commit(_) | Next::End(_));
         if !is_decided || out.sides == Sides::Sender {
             return next;
@@ -97,6 +116,7 @@ impl Pipeline {
             Ok(None) => return next,
             Err(error) => return Next::End(error_reply(stanza, &error)),
         };
+        // `host` is the local host in whose name a rule's reply is sent.
         let (outcome, host) = match Destination::of(out.config, out.to) {
             Destination::Account(_) => {
                 // §9: a rule that replies would reveal whether the recipient is online, so the sender must be allowed to see
@@ -124,18 +144,22 @@ impl Pipeline {
         let reply = rule.reply(stanza, host);
         match (rule.action, &mut next) {
             (Action::Drop, _) => dropped(next),
+            // The message continues as usual, and the sender gets the notification once it is delivered or stored.
             (Action::Notify, Next::Deliver(message) | Next::Commit(message))
                 if !message.over_offline_limit =>
             {
                 message.notification = reply;
                 next
             }
+            // `Alert` and `Error` discard the message. `Notify` gets here only if it would not be delivered anyway.
             _ => Next::End(reply),
         }
     }
 
     /// Whether the sender may see the recipient's presence. `None` if the recipient's contacts must be loaded first.
     fn sees_presence(&self, out: &Outgoing<'_>, recipient: Option<&CachedAccount>) -> Option<bool> {
+        // A sender whom the recipient refuses, for example by blocking, may not. Privacy lists are skipped, because each session
+        // has its own, and `seems_offline` covers the sessions that hide from the sender.
         let Some(account) = recipient.filter(|account| account.allows(out.from, PrivacyList::Skip))
         else {
             return Some(false);
@@ -149,12 +173,13 @@ impl Pipeline {
             return Some(false);
         }
         let contacts = self.rosters.cached_contacts(account.id)?;
+        // `from` is the direction of a subscription in which the contact receives the account's presence (RFC 6121).
         Some(contacts.state(out.from.bare_str()).from())
     }
 }
 
-/// Keeps only the sender's side of a message. Without it, the sender's archive and carbons would reveal whether a rule applied,
-/// and so whether the recipient is online.
+/// Drops a message for its recipient, but keeps the sender's archive row and carbon copies. If those were missing, the sender
+/// could tell that the rule had applied, and so whether the recipient is online.
 fn dropped(next: Next) -> Next {
     let (Next::Deliver(mut message) | Next::Commit(mut message)) = next else {
         return Next::End(None);

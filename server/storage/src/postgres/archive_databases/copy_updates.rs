@@ -1,8 +1,20 @@
-//! Applies deletions and *amendments* (tombstones and new peers) to copies. A *copy* is the set of an *owner's* (an account's
-//! or a room's) rows in an archive database. The main database's *placement* says which rows it should have.
+//! Applies deletions and amendments to the rows in archive databases.
 //!
-//! Rows that the main database has deleted, or does not know, are hidden at once. The *mover*, a background task, deletes them
-//! only after a *grace time*, so that restoring the main database can undo a mistake.
+//! An *owner* is an account or a room, and each of its archive rows has an ascending *position*. The owner's *copy* is the set of
+//! its rows in one archive database, where a row of `archive_copy` (`CopyState`) describes it. The *mover*, a background task,
+//! fills the copy and then deletes the originals from the main database, which makes the rows *moved*.
+//!
+//! The main database decides what a copy should contain. The owner's *placement* there has `deleted_up_to`, the position up to
+//! which retention has deleted the rows, and a checksum of the moved rows. Its `Assignment` names the archive database, and has
+//! `copied_up_to`, the last position that the main database knows to be copied. The mover corrects a copy in four ways.
+//!
+//! First, it applies *amendments*: changes to rows that may already be copied. An amendment replaces a row's stanza with a
+//! tombstone, or replaces its peer, the other side of the conversation. Second, it deletes the rows up to `deleted_up_to`. Third,
+//! it deletes *unknown* rows: those above `copied_up_to`, which remain if the main database is restored to an earlier state, for
+//! example. Fourth, it deletes *discarded* copies, which the main database no longer needs at all.
+//!
+//! Rows that the main database has deleted, or does not know, are hidden from readers at once. The mover deletes them only after
+//! a *grace time*, so that restoring the main database can undo a mistake.
 
 use super::copy_state::CopyState;
 use super::database::{self, Database};
@@ -23,6 +35,7 @@ pub(super) struct Grace {
 }
 
 impl Grace {
+    /// The end of a grace time that began at `since`.
     fn end(&self, since: i64) -> i64 {
         since.max(self.reconciled_at) + self.length
     }
@@ -40,12 +53,14 @@ impl Grace {
 /// A row of `archive_discard`: a copy that the main database no longer needs.
 struct Discard {
     owner: AccountId,
+    /// When the owner was assigned to the archive database. It distinguishes this copy from those of other assignments.
     assigned_at: i64,
 }
 
 impl ArchiveMover<'_> {
-    /// Applies a batch of amendments or deletions to a copy, or stores the checksum that the placement lacks. Returns `None`
-    /// after such work, so that the caller starts again. Otherwise it returns whether the copy has exactly the moved rows.
+    /// Does the next piece of work on a copy: applies a batch of amendments or deletions, or stores the checksum that the
+    /// placement lacks. Returns `None` after such work, so that the caller starts again with a fresh placement. If no work is
+    /// left, it returns whether the copy is *intact*, which means that it has exactly the moved rows.
     pub(super) async fn update_copy(
         &mut self,
         placement: &Placement,
@@ -53,7 +68,7 @@ impl ArchiveMover<'_> {
     ) -> Result<Option<bool>, Error> {
         let database = self.databases.named(&copy.name)?;
         let mut archive = database.for_mover(&copy.id).await?;
-        // A read-only database can still be drained.
+        // The changes are skipped in a read-only database, so that it can still be checked and drained (emptied into others).
         if !database::is_read_only(&mut archive).await?
             && self
                 .apply_changes(&database, &mut archive, placement, copy)
@@ -61,11 +76,14 @@ impl ArchiveMover<'_> {
         {
             return Ok(None);
         }
+        // A copy that does not exist is intact only if no moved rows are expected in it.
         let Some(state) = CopyState::read(&mut archive, placement.owner).await? else {
             return Ok(Some(!placement.has_moved_rows()));
         };
         let is_intact =
             !placement.has_moved_rows() || state.is_intact(&mut archive, placement, copy).await?;
+        // The checksum is unknown after version 0.2.0 has changed the rows, or the operator has accepted a loss. `is_intact` has
+        // then compared only the copy's bounds, and the rows that it has now become the reference.
         if is_intact && placement.checksum.is_none() {
             let checksum = state.checksum_of(&mut archive, placement, copy).await?;
             self.update_main(placement.update("checksum = $3").bind(checksum))
@@ -87,6 +105,7 @@ impl ArchiveMover<'_> {
         let Some(state) = CopyState::read(archive, owner).await? else {
             return Ok(false);
         };
+        // Each side records the number of the last amendment that it has. After a restore, the copy's can be the higher one.
         if state.amended != placement.amended {
             let databases = self.databases;
             databases
@@ -104,12 +123,14 @@ impl ArchiveMover<'_> {
         archive.end(more).await
     }
 
-    /// The position up to which the grace time of the deleted rows has ended.
+    /// The position up to which deleted rows may be removed from the copy, because their grace time has ended.
     async fn expired_up_to(&mut self, placement: &Placement) -> Result<i64, Error> {
         if placement.deleted_up_to == 0 {
             return Ok(0);
         }
-        // Forgets the deletions whose grace time has ended, and returns the first one that is still waiting.
+        // Each rise of `deleted_up_to` adds a row to `archive_deletion`, with the previous value (`after_pos`) and the time
+        // (`at`). This forgets the deletions whose grace time has ended, and returns the first one that is still waiting. The
+        // rows above its `after_pos` must stay until its grace time ends.
         let sql = "WITH d AS (DELETE FROM archive_deletion WHERE owner = $1 AND at <= $2)
                    SELECT after_pos, at FROM archive_deletion WHERE owner = $1 AND at > $2 ORDER BY after_pos LIMIT 1";
         let statement = sqlx::query(sql)
@@ -122,12 +143,14 @@ impl ArchiveMover<'_> {
         Ok(placement.deleted_up_to.min(get(&waiting, 0)?))
     }
 
+    /// Records that more of the current owner's rows can be deleted at this time. The scheduler uses the earliest such time to
+    /// decide when to return to the owner.
     fn note_deletion_due(&mut self, at: i64) {
         self.deletion_due = Some(self.deletion_due.map_or(at, |due| due.min(at)));
     }
 
-    /// Deletes a batch of a locked copy's rows: those up to `expired_up_to`, and those above what the main database has copied.
-    /// Returns whether there may be more.
+    /// Deletes a batch of a locked copy's rows: first those up to `expired_up_to`, and then the unknown ones. Returns whether
+    /// there may be more.
     async fn delete_outside(
         &mut self,
         archive: &mut Lease,
@@ -139,7 +162,8 @@ impl ArchiveMover<'_> {
         placement.check_unchanged(self.databases).await?;
         let owner = placement.owner;
         let state = CopyState::read(archive, owner).await?.unwrap_or_default();
-        // The copy caches the checksum of a range of rows. That range must not include the rows that are deleted below.
+        // The copy caches the checksum of a range of its rows. This sets that range to the moved rows, so that the deletions
+        // below, which are outside it, leave the cached checksum valid.
         state.store_checked_range(archive, placement, copy).await?;
         if expired_up_to > 0 {
             let sql = "UPDATE archive_copy SET deleted_up_to = $2 WHERE owner = $1 AND deleted_up_to < $2";
@@ -150,6 +174,7 @@ impl ArchiveMover<'_> {
                 return Ok(true);
             }
         }
+        // Rows up to the placement's `deleted_up_to` are never treated as unknown, because they have their own grace time.
         let known_up_to = copy.copied_up_to.max(placement.deleted_up_to);
         let unknown_row = sqlx::query(
             "SELECT pos FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT 1",
@@ -157,15 +182,17 @@ impl ArchiveMover<'_> {
         let unknown_row = archive
             .optional(unknown_row.bind(owner.0).bind(known_up_to))
             .await?;
-        // The copy in a draining database is discarded as a whole.
+        // Unknown rows are left alone in a database that is being drained, because its copy will be discarded as a whole.
         if unknown_row.is_none() || self.is_draining(&copy.name) {
             return Ok(false);
         }
+        // The grace time of unknown rows begins with the last copying that the main database knows of, or with a later restore.
         let grace_end = self.grace.end(placement.copied_at);
         if grace_end > self.grace.now {
             self.note_deletion_due(grace_end);
             return Ok(false);
         }
+        // The copy's own record must no longer claim the rows that are about to be deleted.
         let sql = "UPDATE archive_copy SET copied_up_to = least(copied_up_to, $2) WHERE owner = $1";
         archive
             .execute(sqlx::query(sql).bind(owner.0).bind(known_up_to))
@@ -178,7 +205,8 @@ impl ArchiveMover<'_> {
         &mut self,
         registration: &Registration,
     ) -> Result<(), Error> {
-        // The first half selects copies to delete, and the second half waiting copies that lack an amendment.
+        // The first half selects copies to delete, and returns NULL as the third column. The second half selects waiting copies
+        // that lack an amendment, and returns its number. `since` is the start of a discard's grace time.
         let sql = "(SELECT owner, assigned_at, NULL::bigint FROM archive_discard
                    WHERE database = $1 AND NOT is_done AND since <= $2 ORDER BY since LIMIT $3)
                    UNION ALL (SELECT owner, assigned_at, amendment FROM archive_discard
@@ -205,7 +233,7 @@ impl ArchiveMover<'_> {
     }
 
     /// Applies a batch of amendments to a discarded copy, which a restore may bring back into use. Once none is left, clears the
-    /// discard's `amendment`, unless a newer one has arrived.
+    /// discard's `amendment`, the number of the newest amendment that it was waiting for, unless a newer one has arrived.
     async fn amend_discard(
         &self,
         registration: &Registration,
@@ -227,7 +255,7 @@ impl ArchiveMover<'_> {
         self.update_main(amended.bind(amendment)).await
     }
 
-    /// Deletes a batch of a discarded copy. If a restore brings a deleted copy back, it gets no second grace time.
+    /// Deletes a batch of a discarded copy, and marks the discard as done after the last batch.
     async fn discard(&self, registration: &Registration, discard: &Discard) -> Result<(), Error> {
         let mut archive = self
             .databases
@@ -242,6 +270,8 @@ impl ArchiveMover<'_> {
             Err(error) if error != CHANGED => return Err(error),
             _ => {}
         }
+        // The row is kept, because a restore of the archive database can bring the copy back. With `since = 0`, such a copy gets
+        // no second grace time.
         let sql = "UPDATE archive_discard SET is_done = true, since = 0 WHERE owner = $1 AND database = $2 AND assigned_at = $3";
         let done = sqlx::query(sql)
             .bind(discard.owner.0)
@@ -249,7 +279,8 @@ impl ArchiveMover<'_> {
         self.update_main(done.bind(discard.assigned_at)).await
     }
 
-    /// Returns whether there may be more rows. Fails with [`CHANGED`] if the owner has been assigned to this database again.
+    /// Deletes a batch of a discarded copy in the caller's transaction, and returns whether there may be more rows. Fails with
+    /// [`CHANGED`] if the discard is already done, or the owner has been assigned to this database again.
     async fn delete_copy(
         &self,
         archive: &mut Lease,

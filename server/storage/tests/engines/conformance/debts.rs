@@ -1,6 +1,10 @@
-//! Delivery debts on either engine. A *debt* is an archive row that must still be delivered to its account, and is *paid* once
-//! a client acknowledges it. The account's *watermark* is the position up to which all debts are paid, plus paid ranges above
-//! it.
+//! Delivery debts on either engine. A *debt* is an archive row that must still be delivered to its account, and is *paid* once a
+//! client acknowledges it. The account's *watermark* is the position up to which all debts are paid, plus paid ranges above it.
+//! Positions number an account's rows, in these tests from 1.
+//!
+//! A row is an `ARCHIVED_DEBT`, which stays in the history when it is paid, an `UNARCHIVED_DEBT`, which exists only for delivery,
+//! or `SENT`, an outgoing message that is no debt. `commit_of` builds a commit of one message and its rows. The arguments of
+//! `row` are the account, the index of that message (always 0), the other party, the kind of row and its time.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -18,7 +22,7 @@ async fn debts_after(s: &Arc<dyn Storage>, owner: AccountId, after: i64) -> Vec<
     page.rows.into_iter().map(|row| row.pos.0).collect()
 }
 
-/// Writes a watermark.
+/// Writes a watermark on its own. `above` has the first and the last position of each paid range.
 pub async fn acknowledge(s: &Arc<dyn Storage>, owner: AccountId, up_to: i64, above: &[(i64, i64)]) {
     let ranges = above.iter().map(|(first, last)| PosRange {
         first: Position(*first),
@@ -74,6 +78,8 @@ pub async fn debts_follow_the_watermark(bench: &mut Bench) {
     );
 }
 
+/// A new row can carry its account's watermark, which saves a separate write. It is stored in the row's flags, as the distance
+/// from the row's own position.
 pub async fn rows_bring_the_watermark_along(bench: &mut Bench) {
     let alice = account(&bench.storage, "alice").await;
     let row_with_watermark = |acked: i64| OwnerRow {
@@ -89,9 +95,11 @@ pub async fn rows_bring_the_watermark_along(bench: &mut Bench) {
     assert_eq!(debts_after(s, alice, 0).await, [4, 5]);
     let stored = s.archive_watermark(alice).await.unwrap();
     assert_eq!(stored.acked_up_to, Position(3));
-    // A watermark that is written separately counts too. A row cannot carry one that is thousands of positions behind it.
+    // A watermark that is written separately counts too.
     acknowledge(s, alice, 4, &[]).await;
     assert_eq!(debts_after(s, alice, 0).await, [5]);
+    // The distance must be below 4,096. The last of these rows is too far above its watermark 5 to store it, and the others carry
+    // none (0), so the watermark stays at 4.
     let mut many = commit_of("x", vec![row_with_watermark(0); 5_000]);
     many.rows.push(row_with_watermark(5));
     s.archive_commit(many).await.unwrap();
@@ -161,6 +169,7 @@ async fn forget_paid(s: &Arc<dyn Storage>, limit: u32) -> u64 {
         deleted += step.rows_deleted;
         next = step.next;
     }
+    // Completes the deletion: a stanza that no row refers to any more may be left for `sweep`.
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     deleted
 }
@@ -256,6 +265,7 @@ pub async fn messages_go_with_their_last_owner(bench: &mut Bench) {
 pub async fn debts_among_sent_rows(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
+    // Returns the positions of a page's debts, the position up to which it has scanned, and whether that is the end.
     let page = async |after: i64, limit: u32| {
         let page = s.archive_debts(alice, Position(after), limit, u64::MAX);
         let page = page.await.unwrap();
