@@ -1,10 +1,15 @@
 //! The task of one room. It loads the room, passes events to it, and carries out the resulting effects, including all I/O.
 //!
-//! Several messages can wait for their commit at once. Every other event waits until they have been sent, so that all occupants
-//! see the same order.
+//! The task takes *jobs* from its queue. Most become an `Event`, which the `Room` handles without I/O. The room returns
+//! `Effects`, such as stanzas to send and changes to store. A message goes to the archive writer first, and waits in
+//! `committing`. After the commit it returns to the room as `Event::Committed`, and only then is it sent to the occupants.
+//!
+//! Several messages can wait for their commit at once. A job that may not overlap with them becomes the `deferred_job`, and no
+//! more jobs are taken until they have been sent. All occupants therefore see the same order.
 //!
 //! A *turn* is a permit to use the database for background work. A *seat* is a session's own record of its occupant address and
-//! archive position, with which it rejoins after a failover. A *follower* is the session of a MUC/Sub subscriber.
+//! archive position, with which it rejoins after a failover. A *follower* is the session of a MUC/Sub subscriber. To *trim* is to
+//! delete old messages of a room whose archive is disabled, which stores them only for its history and to detect duplicates.
 
 use std::collections::{HashMap, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -83,7 +88,8 @@ pub enum Work {
 /// An entry in a room's job queue.
 pub struct Job {
     pub work: Work,
-    /// Notified when the job has been handled, with `Ok(0)` unless the archive writer refused its message.
+    /// Notified when the job has been handled. It gets the archive writer's error if the job's message was refused, and otherwise
+    /// `Ok(0)`. The type is that of the writer's answer, but the 0 is not an archive position.
     pub done: Option<oneshot::Sender<Stored>>,
 }
 
@@ -145,7 +151,8 @@ pub struct Task {
     pub(crate) notifier: Option<mpsc::UnboundedSender<Post>>,
     /// The host's group chat service has been disabled.
     is_disabled: bool,
-    /// During a broadcast, the position before it. After a panic, the occupants continue from there.
+    /// During a broadcast, how far the occupants had read before it. After a panic they continue from there, so some may get the
+    /// broadcast twice, but none misses it.
     pub(crate) broadcast_start: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(crate) recent_messages: HashMap<SenderKey, Vec<ArchivedDigests>>,
@@ -202,6 +209,7 @@ impl Task {
                 Ok(Step::Unload) => return,
                 Ok(Step::Close(done)) => {
                     self.close().await;
+                    // The requester waits for this channel to close, and needs no value.
                     return drop(done);
                 }
                 Err(_) => {
@@ -272,6 +280,8 @@ impl Task {
         }
     }
 
+    /// Waits for the next thing to do. The branches are in order of priority. Shutdown and idle work wait until no commit is
+    /// pending. A configuration change counts as `Idle`, because the resulting `Event::Tick` makes a quiet room apply it.
     async fn wait_for_work(&mut self) -> WakeReason {
         if self.committing.is_empty()
             && let Some(job) = self.deferred_job.take()
@@ -329,6 +339,8 @@ impl Task {
     /// Handles one job, after loading the room if necessary.
     pub(crate) async fn handle_job(&mut self, Job { work, done }: Job) {
         if matches!(self.state, RoomState::Unloaded(_)) {
+            // A closing session forgets its rooms before they get its unavailable presence. Naming it makes `load` readmit it all
+            // the same, so that this job is then handled as an ordinary departure.
             let leaver = match &work {
                 Work::Event(Event::Received(input, _))
                     if delivery::is_unavailable_presence(&input.stanza) =>
@@ -386,6 +398,7 @@ impl Task {
         if let Some(refusal) = self.check_assigned_name(&event).await {
             return self.run_effects(refusal, done).await;
         }
+        // `client` is the sender if the event is a presence, such as a join or a leave, and otherwise `None`.
         let client = match &event {
             Event::Received(input, _) if input.stanza.kind() == Kind::Presence => {
                 // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
@@ -402,8 +415,8 @@ impl Task {
             RoomState::Room(_) => self.apply(event),
             RoomState::Nothing(_) | RoomState::Unloaded(_) => self.without_room(event).await,
         };
-        // A session on another cluster member records the join before the client sees it confirmed. It can then rejoin,
-        // whichever of the two servers fails.
+        // A mailbox has a `home` if its session is on another cluster member. Such a session gets its seat before the client sees
+        // the join confirmed. It can then rejoin, whichever of the two servers fails.
         if let Some(client) = client.as_ref().filter(|c| c.mailbox.home().is_some()) {
             self.update_seat(client);
         }
@@ -412,12 +425,14 @@ impl Task {
             // Store the granted roles if they have changed: at once after an explicit change, and later after a join or leave.
             self.roles_changed(client.is_none());
         }
-        // Recorded again, because delivering the unavailable presence of an earlier leave may have erased the record.
+        // The seat is set after the effects too, because delivering the unavailable presence of an earlier leave may have erased
+        // it.
         if let Some(client) = client {
             self.update_seat(&client);
         }
     }
 
+    /// Gives a session its current seat, if it is an occupant.
     fn update_seat(&self, client: &SessionHandle) {
         if let RoomState::Room(room) = &self.state
             && let Some(occupant) = room.occupants().of(client.key)
@@ -451,7 +466,7 @@ impl Task {
                 Work::Event(Event::Received(input, _) | Event::Posted(input)) => {
                     out.refuse(&input, &error)
                 }
-                // Its first transmission may be in the archive.
+                // Its first transmission may be in the archive, so the error must not claim that the message was not stored.
                 Work::MaybeResent(input, ..) => out.refuse(&input, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.
                 work
@@ -482,6 +497,7 @@ impl Task {
         match &mut self.state {
             RoomState::Room(room) if !self.is_disabled => {
                 room.limits = limits;
+                // The new limits may affect subscriptions, so the followers' rights are checked again before the next event.
                 room.followers_checked = false;
             }
             RoomState::Room(_) => return self.apply(Event::SwitchedOff),
@@ -497,6 +513,8 @@ impl Task {
         }
     }
 
+    /// Carries out a job's effects, and then notifies `done`. An effect that finishes later, such as the commit of a message,
+    /// takes `done` with it and notifies it then.
     async fn run_effects(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
         self.run_all_effects(out, &mut done).await;
         // A room's absence is not cached, because an operator's command can create it.
@@ -531,6 +549,7 @@ impl Task {
             RoomState::Unloaded(occupants) => occupants.is_none(),
             RoomState::Nothing(_) => true,
         };
+        // `forget` unregisters the room from the service. It refuses if a job is queued or about to be sent.
         is_idle && self.shared.forget(&self.jid, &self.jobs)
     }
 }

@@ -1,6 +1,14 @@
 //! The cluster's callbacks into a member: becoming the *keeper* (which runs components and maintenance), taking and releasing
 //! *slots* (groups of accounts, rooms or domains), and accepting *wires* (byte streams from other members). A *run* is one
-//! process of a member, and a slot's *home* is the run that serves it.
+//! process of a member, and a slot's *home* is the run that serves it. The *view* is the table of all slots' homes.
+//!
+//! Slots arrive in two steps: `open` restores their state, and then `follow` switches to the view that names this run as their
+//! home. In a *handover*, the old home is alive and has saved their sessions in `close`. In a *failover*, it is dead.
+//!
+//! A member must *claim* the database before it commits messages. Its archive writer then holds the *archive lock*, an advisory
+//! lock in PostgreSQL. Current members share that lock, but versions from before slots existed take it exclusively.
+//!
+//! Each wire is opened with a *purpose*: one byte for the wire's kind, followed by that kind's parameters.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,19 +32,21 @@ use super::{EXIT_FENCED, Member, record, requests};
 use crate::server::core::Core;
 use crate::server::{self, Setup, session_transfer};
 
-/// Wire kind (the first byte of a wire): the channel of peer messages from another member.
+/// Wire kind: the channel of peer messages from another member. The id of the sending run follows.
 pub(super) const PEER_CHANNEL: u8 = b'p';
-/// Wire kind: a channel to forward to a member that the sender cannot reach. The receiving run and the sending run follow.
+/// Wire kind: a channel to forward to a member that the sender cannot reach. The ids of the receiving run and the sending run
+/// follow.
 pub(super) const FORWARDED_CHANNEL: u8 = b'P';
 /// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
 const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
 /// The pause after a database error while taking slots or becoming the keeper.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
+/// The key under which the Raft store has the time of the last failover, in microseconds. Older versions ignore it.
 const TAKEOVER_KEY: &[u8] = b"takeover";
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Creates the channels to the other members. Each uses the direct link, or goes through the leader if there is none.
+/// Creates the channels to the other members. Each uses the direct link, or takes a detour through the Raft leader if there is
+/// none. The keeper election has the links, so no channel can connect until `election` is set.
 pub(super) fn peers(
     setup: &Setup,
     run: eider_storage::Run,
@@ -54,8 +64,8 @@ pub(super) fn peers(
                     .open(requests::purpose(FORWARDED_CHANNEL, &runs))
             }
         };
-        // `relax`: flushes need not wait for the other member, because the channel tracks delivery itself. `cork`: the link may
-        // hold unflushed bytes back briefly.
+        // After `relax`, a flush does not wait for the other member, which is safe because the channel tracks delivery itself.
+        // After `cork`, the link may briefly hold back bytes that have not been flushed.
         wire.relax();
         wire.cork();
         Some(Box::new(wire) as Box<dyn Pipe>)
@@ -153,7 +163,7 @@ impl Member {
     async fn take_slots(&self, slots: &Slots, live_runs: &BTreeSet<Run>) -> Option<()> {
         let _guard = self.takeover_lock.lock().await;
         let core = self.core()?;
-        // Take the archive lock, which members share. Without it, the database refuses this member's commits.
+        // Take the archive lock. Without it, the database refuses this member's commits.
         self.retry(|| self.storage.claim()).await?;
         let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
         let (domains, names) = (
@@ -167,8 +177,8 @@ impl Member {
     /// Takes over slots of remote domains, and resumes delivery from their outbox.
     async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
         if !slots.is_empty() {
-            // Duplicate detection caches an account's outgoing messages for all domains together. That cache lacks the messages
-            // to the new domains.
+            // To detect duplicates, this member caches what each account has recently sent to any remote domain. The cache lacks
+            // the messages to the new domains, because their old home stored those, so it is cleared for all accounts.
             core.parts.resends.federation.forget_account_keys(|_| true);
             self.retry(|| core.take_over_domains(slots)).await?;
             tracing::info!(slots = slots.len(), "took over slots of remote domains");
@@ -183,8 +193,9 @@ impl Member {
         Timestamp(micros.map_or(0, i64::from_be_bytes))
     }
 
-    /// Records the time of a failover. Later homes of the slots use it to decide when to send unavailable presence for clients
-    /// that have not returned. If the write fails, they send it too early.
+    /// Records the current time as that of the last failover, and returns it. The clients of a failed member have a limited time
+    /// to return before their unavailable presence is sent. If their slots move again, the next home counts from the recorded
+    /// time. If the write fails, that home sends the presence too early.
     fn note_takeover(&self) -> Timestamp {
         let (store, now) = (self.store.clone(), eider_base::clock::timestamp());
         tasks::spawn(async move {
@@ -213,6 +224,7 @@ impl Member {
             return Some(());
         }
         let (parts, peers) = (&core.parts, &self.peers);
+        // A name can be a full JID, but only its bare JID determines the slot.
         let is_in_slots =
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
         core.dispatcher.cache.forget_where(is_in_slots);
@@ -220,9 +232,13 @@ impl Member {
         core.extensions.avatars.forget_all();
         // Expect duplicates, because this member does not know what these accounts have sent recently.
         parts.resends.suspect_all(is_in_slots);
+        // Only the mirrors from dead runs are needed, because a live home has saved its sessions in the database.
         let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
         let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
+        // `take` moves the mirrored and the saved sessions into `claimed`, and deletes them from the database. It keeps its
+        // progress after an error. If the server is told to stop, the sessions claimed so far are still restored, because the
+        // database no longer has them.
         while let Err(error) =
             session_transfer::take(parts, is_in_slots, &mut mirrored, &mut claimed).await
         {
@@ -238,9 +254,10 @@ impl Member {
             mirrors,
             "took over slots of accounts and rooms"
         );
-        // The view still names the old homes, because `follow` switches it later. If they are all alive, this is a handover and
-        // not a failover.
+        // The view still names the old homes, because `follow` switches it later.
         let previous_view = peers.views()?.borrow().clone();
+        // Anonymous sessions are not saved in the database. Their old home has sent them directly to this member, which holds
+        // them until now. Only those that came from the slot's last home are restored.
         let has_moved_here = |slot, from| slots.contains(&slot) && previous_view.home(slot) == from;
         session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
         let is_handover = slots
@@ -259,7 +276,8 @@ impl Member {
     }
 }
 
-/// The keeper election's callbacks. `begin` makes this member the keeper, `end` exits, and `opened` accepts a wire.
+/// The keeper election's callbacks. `begin` makes this member the keeper, `end` exits, and `opened` accepts a wire. Despite its
+/// name, this trait is not about the home of a slot.
 impl eider_cluster::Home for Member {
     fn version(&self, member: MemberId) -> Version {
         let details = record::of(&self.store, member).unwrap_or_default();
@@ -292,7 +310,10 @@ impl eider_cluster::Home for Member {
             self.main_runtime.clone(),
         );
         if kind == CLIENT || kind == CLIENT_SINCE {
-            // Only `CLIENT_SINCE` carries a slot table revision, and only its sender takes the stream back if the slot moves.
+            // The wire carries the stream of a client that has logged in at the sending member. With `CLIENT_SINCE`, the purpose
+            // continues with the revision of the view that names this member as the home. `serve_relayed` waits until it has seen
+            // that revision, and the sender takes the stream back if the slot moves. `CLIENT` comes from an older version that
+            // does neither. The rest of the purpose is the state of the client's stream.
             let revision = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
             let revision = revision.flatten();
             let socket = Transport::relayed(end, revision.is_some());
@@ -342,7 +363,8 @@ impl Serving for Member {
             let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
             let is_idle = had_slots && !serves(&view);
             peers.follow(view, &opened);
-            // A member of an older version needs the archive lock exclusively to become the keeper.
+            // A member that has given away its last slot releases the archive lock, because a member of an older version needs
+            // that lock exclusively to become the keeper.
             if is_idle && let Err(error) = storage.release().await {
                 tracing::warn!(%error, "this member has no slots, but cannot release the archive lock");
             }
@@ -356,8 +378,10 @@ impl Serving for Member {
             let Some(core) = self.core() else {
                 return Slots::new();
             };
+            // This member forwards the streams of the moved sessions to their new home.
             let forwarder = self.clone();
             let giving = async move {
+                // The rebalancer closes slots of domains and slots of accounts and rooms in separate calls.
                 if slots.iter().all(|slot| slot.is_of_domains()) {
                     session_transfer::give_domains(
                         &core.parts,

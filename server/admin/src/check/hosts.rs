@@ -1,4 +1,6 @@
-//! Checks the hosts that are stored in the database, and what a single host lacks.
+//! Two checks of virtual hosts. A host is defined in the configuration file, or is *stored* in the database. `with_stored_hosts`
+//! reports the stored hosts that have a problem, and lets the other checks see the served ones. `check_one` reports the
+//! certificates and DNS records that a single host lacks.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -47,7 +49,8 @@ const ERASING: Kind = Kind {
 
 pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
 
-/// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them.
+/// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them. Also returns a
+/// finding for each stored host that is invalid, partly erased, or overridden by the file.
 pub(super) async fn with_stored_hosts(
     server: &dyn Server,
     config: &Config,
@@ -57,10 +60,11 @@ pub(super) async fn with_stored_hosts(
         after: None,
         limit: None,
     };
-    // Other checks report why the server or the database does not answer.
+    // A failure counts as an empty list, because other checks report why the server or the database does not answer.
     for info in server.call(list).await.unwrap_or_default() {
         let reason = info.problem.as_deref().unwrap_or_default();
         let kind = match (info.source, info.state) {
+            // The only problem that the list reports for a host from the file is that the database defines it too.
             (HostSource::File, _) if info.problem.is_some() => &SHADOWED,
             (_, HostState::Invalid) => &INVALID,
             (_, HostState::Erasing) => &ERASING,
@@ -93,6 +97,8 @@ pub(crate) async fn check_one(
 ) -> Vec<FindingInfo> {
     let mut config = config.clone();
     config.hosts.retain(|host| host.name == name);
+    // `ordered` collects the names for which the running server (`live`) presents a certificate that it has ordered from a public
+    // CA. The checks below look for certificate files, and would otherwise report these names as lacking one.
     let mut ordered = Vec::new();
     if let Some(live) = &context.commands.live {
         let mut presented = crate::operations::certificates::list(&config, &live.tls)
@@ -102,6 +108,7 @@ pub(crate) async fn check_one(
         ordered.extend(presented.into_iter().map(|one| one.name));
     }
     let (name, now) = (name.to_owned(), clock::now());
+    // The certificate checks read files, so the work runs on a thread that may block.
     let findings = tokio::task::spawn_blocking(move || {
         let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let mut findings = certificates::check_hosts(&config, seconds.cast_signed(), &ordered);

@@ -2,6 +2,13 @@
 //!
 //! It sends stanzas and requests to those domains. It also keeps a session handle for each remote user (a *visitor*) that is in
 //! use, so that rooms and request handlers can treat remote users like local ones.
+//!
+//! The queues and connections are in other crates, behind the *route*, an `OutboundRoute` that is set at startup. In a cluster,
+//! only a domain's *home*, the member that serves the domain's slot, has a queue for it. Other members forward their stanzas to
+//! the home in the peer message `Outward`.
+//!
+//! A *best-effort* stanza is only queued in memory. A stanza that must arrive is *kept*: the archive writer first stores it in
+//! the *outbox*, a queue in the database, under a sequence number. It stays there until the remote server confirms it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -47,9 +54,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Default)]
 struct Visitors {
     handles: HashMap<Jid, Weak<SessionHandle>, RandomState>,
-    /// The clients of remote contacts that have sent available presence here.
+    /// The clients of remote contacts that have sent available presence here. These references keep their handles alive.
     available_clients: HashMap<BareJid, Vec<Arc<SessionHandle>>, RandomState>,
-    /// The size of `handles` at which unused entries are next removed.
+    /// The size of `handles` at which unused entries are next removed. It is twice the size after the last removal, so that the
+    /// scans stay rare.
     prune_at: usize,
 }
 
@@ -60,6 +68,7 @@ pub struct RemoteDomains {
     writer: OnceLock<WeakWriter>,
     visitors: Mutex<Visitors>,
     answers: Arc<Answers>,
+    /// Limits the concurrent calls of `ask` to `REQUESTS_MAX`.
     request_permits: Semaphore,
     strangers: Strangers,
     /// The highest outbox sequence number that this member has assigned or seen.
@@ -116,6 +125,7 @@ impl RemoteDomains {
         request: impl FnOnce(&str) -> Stanza + Send,
     ) -> Result<Option<Element>, StanzaError> {
         let asked = async {
+            // This registers a new id. `expected.answer` then receives the answer that arrives with that id.
             let mut expected = self.answers.expect();
             self.deliver(Outbound::best_effort(request(&expected.id)))?;
             let no_answer = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
@@ -136,7 +146,8 @@ impl RemoteDomains {
         assert!(set && self.writer.set(writer.weak()).is_ok(), "set once");
     }
 
-    /// Continues the outbox sequence above this number, which was reached before a restart or by the domain's previous home.
+    /// Makes all later outbox sequence numbers higher than `reached`, a number that was used before a restart or by a domain's
+    /// previous home.
     pub fn number_above(&self, reached: i64) {
         let mut last = self.last_sequence_number.lock();
         *last = reached.max(*last);
@@ -187,7 +198,7 @@ impl RemoteDomains {
         }
     }
 
-    /// Sends a stanza to a remote domain.
+    /// Queues a stanza for a remote domain, or forwards it to the domain's home. It neither stores the stanza nor waits.
     ///
     /// # Errors
     /// Returns the error for the stanza's sender.
@@ -205,6 +216,8 @@ impl RemoteDomains {
         self.deliver_checked(outbound, |route, outbound| route.send(outbound))
     }
 
+    /// Queues a stanza if this member is its domain's home. Otherwise forwards it there as a best-effort stanza, and ignores the
+    /// reply.
     fn send_or_forward(
         &self,
         route: &dyn OutboundRoute,
@@ -231,7 +244,8 @@ impl RemoteDomains {
     ) -> Result<(), StanzaError> {
         let to = outbound.stanza.to().map(Jid::domain);
         let Some(route) = to.and_then(|to| self.route(to)) else {
-            // A stanza in the outbox is sent or bounced once there is a route again.
+            // A stanza with a sequence number is safe in the outbox, so this is no error. It is sent or bounced once there is a
+            // route again.
             return match outbound.outbox_seq {
                 Some(_) => Ok(()),
                 None => Err(StanzaError::new(StanzaCondition::RemoteServerNotFound)),
@@ -243,6 +257,7 @@ impl RemoteDomains {
             return Err(StanzaError::new(StanzaCondition::NotAllowed));
         }
         send(&*route, outbound).map_err(|refused| match refused {
+            // `Refused` is also the error of a session's mailbox. `Owed` is the mailbox's other way to say that it is full.
             Refused::Full | Refused::Owed => StanzaError::over("federation.queue_bytes")
                 .kind(ErrorType::Wait)
                 .text("too many stanzas are already queued for the remote server; try again later"),
@@ -293,6 +308,8 @@ impl RemoteDomains {
         drop(self.submit_to_outbox(stanza, Some(receipt)));
     }
 
+    /// Hands a stanza to the archive writer, which stores it in the outbox. `receipt` answers the member that forwarded the
+    /// stanza, if any. Returns a receiver for the commit's outcome, or `None` if an address is missing or the writer is gone.
     fn submit_to_outbox(
         &self,
         stanza: Stanza,
@@ -374,6 +391,8 @@ impl RemoteDomains {
     }
 }
 
+/// A visitor's mailbox sends through this implementation. It wraps the real route, so that in a cluster each stanza reaches the
+/// home of its domain.
 impl OutboundRoute for RemoteDomains {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
         let addresses = outbound.stanza.from().zip(outbound.stanza.to());
@@ -389,6 +408,8 @@ impl OutboundRoute for RemoteDomains {
         route.is_some_and(|route| route.allows(from, to))
     }
 
+    /// Waits until the domain's queue is half empty, which slows down a sender of many stanzas. If another member has the queue,
+    /// that member delays its reply until then.
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let slot = self.peers.slot_of_domain(domain);

@@ -1,4 +1,8 @@
-//! Staging: merging, checks, and the order and size of batches.
+//! Tests of `Staging`, the temporary database in which an import collects, merges and checks the records of another server.
+//!
+//! Each record has a `Kind` and an *owner*: an account, a room, or the host itself, which has an empty name and owns the shared
+//! groups. After `finish`, `owners` lists the importable owners page by page, and a `Cursor` reads one owner's records of a range
+//! of kinds in batches. A *skip* is an entry in the report about records that are left out.
 
 use std::path::Path;
 
@@ -6,6 +10,7 @@ use eider_import::record::{Account, Hash, Keys, Message};
 use eider_import::staging::{Cursor, Limits, Staging};
 use eider_import::{Kind, Owner, Place, Record, Sink, values};
 
+/// Stages these records, each for the named user of `example.org`, as the lines of one file, and finishes the staging.
 fn staged(records: Vec<(&str, Record)>) -> Staging {
     let mut staging = Staging::new(None).unwrap();
     for ((name, record), line) in records.into_iter().zip(1..) {
@@ -21,6 +26,7 @@ fn staged(records: Vec<(&str, Record)>) -> Staging {
     staging
 }
 
+/// An account that has SCRAM keys for these hashes, and no password.
 fn account(hashes: &[Hash]) -> Record {
     let keys = |hash: &Hash| Keys {
         hash: *hash,
@@ -52,6 +58,8 @@ fn skips(staging: &Staging) -> Vec<String> {
     all
 }
 
+/// Anna's two records merge into one with two keys, so Bert, who has one, is imported first. This order lets the host stop
+/// offering a login mechanism at once if some accounts cannot use it.
 #[test]
 fn accounts_are_merged_and_those_with_fewest_keys_come_first() {
     let staging = staged(vec![
@@ -72,6 +80,8 @@ fn accounts_are_merged_and_those_with_fewest_keys_come_first() {
     );
 }
 
+/// The owner `gone` has no account record, and `a b` is not a valid name. `Anna` is another spelling of `anna`. Of two messages
+/// with the same id, the later one wins. That is reported only if they differ, so for line 7 but not for line 5.
 #[test]
 fn data_without_a_usable_owner_is_reported() {
     let group = |member: &str| Record::Group {
@@ -103,14 +113,19 @@ fn data_without_a_usable_owner_is_reported() {
             "1 2 gone: the data has no such account"
         ]
     );
+    // Anna's account and two messages remain, and one group, because the two records of `Team` are merged.
     assert_eq!(staging.records().unwrap(), 4);
+    // The host is the last owner. Its group has lost the member who has no account.
     let host = staging.owners(None, 5).unwrap().pop().unwrap();
     let mut cursor = Cursor::new(&host, Kind::Group..=Kind::Group);
     assert_eq!(staging.batch(&mut cursor).unwrap().0, [group("anna")]);
 }
 
-/// There are 250 messages at each time from 0 to 9, so 250 are too old for the limits. A batch has 1,000 records: the first has
-/// the account and 999 messages, and rejecting the second skips the other 1,501.
+/// There are 250 messages at each time from 0 to 9. The limits are exceeded by the larger of two amounts: the 250 messages from
+/// before time 1, and the 100 above the count of 2,400. That excess is only counted, and stays in the batches.
+///
+/// A batch has 1,000 records: the first has the account and the 999 oldest messages. Rejecting the second skips all that were not
+/// in the first, which are 1,501.
 #[test]
 fn batches_follow_time_and_a_refusal_skips_the_rest() {
     let mut records: Vec<_> = (0..2_500)
@@ -142,6 +157,7 @@ fn batches_follow_time_and_a_refusal_skips_the_rest() {
     );
 }
 
+/// Other servers store a SCRAM key in hexadecimal, in Base64, or in Base64 applied twice. Its length reveals the hash.
 #[test]
 fn keys_and_numbers_are_read_in_every_form() {
     let key = values::key("e9d94660c39d65c38fbad91c358f14da0eef2bd6");
@@ -160,8 +176,9 @@ fn keys_and_numbers_are_read_in_every_form() {
     );
 }
 
-/// A repeated import removes no data of an *unread* kind. Unread contacts imply unread requests, and one bad offline message
-/// without an owner protects nobody.
+/// A kind is *unread* if some of its data could not be read. A repeated import removes no earlier data of such a kind, because it
+/// cannot know what is really gone. `skip_of` marks a kind for one owner, and `skip`, which knows no owner, for the whole host.
+/// Unread contacts imply unread subscription requests. A bad offline message without an owner marks nothing.
 #[test]
 fn unreadable_data_protects_its_owner_or_else_the_host() {
     let mut staging = Staging::new(None).unwrap();
@@ -181,7 +198,8 @@ fn unreadable_data_protects_its_owner_or_else_the_host() {
     assert_eq!(unread("anna", "example.com"), []);
 }
 
-/// `add_missing_accounts` adds none for `bot`, which is named as a local user, for `damaged`, whose own account record is
+/// If a host's users are in an account source such as LDAP, the data has no account records for them, so `add_missing_accounts`
+/// adds empty ones. It adds none for `bot`, which is named as a local user, for `damaged`, whose own account record is
 /// unreadable, or for `bert`, who is on another host.
 #[test]
 fn users_of_an_account_source_need_no_account() {
@@ -220,7 +238,8 @@ fn users_of_an_account_source_need_no_account() {
     );
 }
 
-/// A kind is *covered* if the source has all data of it. A repeated import removes nothing of an uncovered kind.
+/// A kind is *covered* if the imported files have all data of it. A repeated import removes nothing of an uncovered kind. An
+/// unreadable row with no host and the kind `Other` could have been anything, so it leaves every kind uncovered.
 #[test]
 fn a_row_of_unknown_host_and_kind_prevents_all_removals() {
     let blocked = Record::Blocked {

@@ -1,9 +1,19 @@
 //! Archive databases: additional PostgreSQL databases that hold the older archive rows of each *owner* (an account or a room).
 //!
-//! An owner's *placement*, a row in the main database, says where its rows are, and when it is next *due* for work by the
-//! *mover*, a background task. No transaction spans two databases: the mover adds rows to the owner's *copy* in an archive
-//! database, waits for a *grace time*, verifies the copy, and only then deletes the originals. `docs/internals/archive.md`
-//! explains why each step can be interrupted.
+//! An owner's *placement*, a row of `archive_placement` in the main database, says where its rows are, and when it is next *due*
+//! for work by the *mover*, a background task. No transaction spans two databases: the mover adds rows to the owner's *copy* in
+//! an archive database, waits for a *grace time*, verifies the copy, and only then deletes the originals.
+//! `docs/internals/archive.md` explains why each step can be interrupted. This file keeps the list of the databases, and has the
+//! operator's commands.
+//!
+//! A placement names the owner's `database`, and while that one is being emptied (*drained*), the `next_database`. Rows are
+//! numbered by *position*. Those up to `deleted_up_to` have expired, and the later ones up to `moved_up_to` are only in the
+//! archive database. `is_missing` means that the mover has found that the copy lacks some of them. `due_at` is a time in
+//! microseconds, or 0 or less for work that must be done as soon as possible.
+//!
+//! In the archive database, a row of `archive_copy` records how far the owner's copy reaches (`copied_up_to`). Both sides store
+//! `assigned_at`, the time when the owner was assigned to the database, which tells this copy from an earlier one. The main
+//! database lists obsolete copies in `archive_discard`, for the mover to delete.
 
 mod amendments;
 mod claim;
@@ -72,7 +82,7 @@ struct Registration {
     generation: i64,
     /// The generation that the archive database is about to get, or has just got. The two databases cannot change it atomically.
     next_generation: Option<i64>,
-    /// When a restore was last noticed.
+    /// When a restore of either database was last noticed, in microseconds since 1970.
     reconciled_at: i64,
     is_draining: bool,
     is_used: bool,
@@ -205,8 +215,9 @@ impl ArchiveDatabases {
         })
     }
 
-    /// Reports only a database's most important problem. In order: the servers of another main database have *claimed* the
-    /// right to change it, it fails its check, or work on it fails.
+    /// Reports only a database's most important problem. The first is that the servers of another main database, such as the
+    /// original of a test copy, have *claimed* the right to change it. The second is that it fails its check, and the third that
+    /// the mover's work on it fails.
     async fn check_one(&self, registration: Registration) -> ArchiveDatabaseStatus {
         let problem = match self.named(&registration.name) {
             Ok(database) => {
@@ -235,8 +246,12 @@ impl ArchiveDatabases {
         Box::pin(async move {
             let mut statuses = self.check().await?;
             for status in &mut statuses {
-                // The columns are `owners`, `moving` and `waiting`. While messages are missing, the mover keeps retrying the
-                // owners that it has examined, so only the unexamined ones (`due_at <= 0`) count as moving.
+                // The columns are `owners`, `moving` and `waiting`. An owner is moving if its `due_at` is not after `due`, and
+                // waiting if it is later. Owners whose obsolete copy is not deleted yet count as waiting too.
+                //
+                // `due` is normally the current time. If the database lacks messages, the mover makes no progress with the
+                // affected owners, and keeps setting a time for a retry. `due` is then 0, so that only owners that it has yet to
+                // examine count as moving.
                 let sql = "SELECT count(*), count(*) FILTER (WHERE due_at <= due), count(*) FILTER (WHERE due_at > due)
                            + (SELECT count(DISTINCT owner) FROM archive_discard WHERE database = $1 AND NOT is_done)
                            FROM archive_placement, (SELECT CASE
@@ -267,7 +282,8 @@ impl ArchiveDatabases {
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
             self.register().await?;
-            // Setting `revisit_after` makes all owners of this database due, so that the mover acts on the change.
+            // `revisit_after` is a cursor: the mover makes this database's owners with a higher id due, in batches. Setting it to
+            // 0 therefore makes the mover act on the change for all of them.
             let sql = "UPDATE archive_database SET is_draining = $2, revisit_after = 0 WHERE name = $1 RETURNING 1";
             Ok(!self
                 .run_on_main(sqlx::query(sql).bind(name).bind(is_draining))
@@ -276,7 +292,9 @@ impl ArchiveDatabases {
         })
     }
 
-    /// Accepts that the messages which a database lacks are lost, and marks its copies as complete so that it is used again.
+    /// Accepts that the messages which a database lacks are lost, so that it is used again. No messages are written. Instead, the
+    /// records in both databases are changed so that each copy counts as complete with the rows that it has.
+    ///
     /// Returns the number of affected owners, or `None` if the name is unknown.
     pub fn accept_loss<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<u64>, Error>> {
         Box::pin(async move {
@@ -285,14 +303,16 @@ impl ArchiveDatabases {
                 return Ok(None);
             };
             let database = self.named(name)?;
-            // The database may have been replaced by an empty one, so its tables may be created. The claim fails if the servers
-            // of another main database use it.
+            // The database may have been replaced by an empty one, so `true` allows creating its tables. The claim fails if the
+            // servers of another main database use it.
             database.prepare(&id, true).await?;
             self.claim(&database, &mut database.for_mover(&id).await?)
                 .await?;
             let (mut after, mut affected) = (0_i64, 0);
             loop {
-                // The next batch of owners with moved rows, as one array per column. The last array lists those that lack rows.
+                // Reads the next batch of owners that have moved rows. Column 0 is the last owner, after which the next batch
+                // starts. Columns 1 to 4 are arrays, and become `$1` to `$4` of the statement below. The first three have one
+                // entry for each owner, and the last lists the owners that are known to lack rows.
                 let sql = "SELECT max(owner), array_agg(owner), array_agg(assigned_at), array_agg(moved_up_to),
                            coalesce(array_agg(owner) FILTER (WHERE is_missing), '{}') FROM
                            (SELECT * FROM archive_placement WHERE database = $1 AND owner > $2 AND moved_up_to > deleted_up_to
@@ -305,8 +325,10 @@ impl ArchiveDatabases {
                 let Some(last) = get::<Option<i64>>(&row, 0)? else {
                     break;
                 };
-                // Records that each copy reaches as far as its placement expects, and returns the owners whose record needed
-                // that.
+                // Makes each copy's record say what the placement expects: it belongs to this assignment, reaches `moved_up_to`,
+                // and has had no rows deleted. Only the owners whose record is absent or behind, or that are known to lack rows,
+                // are changed and returned. A new record has `amended` 0, which means that no later change to a message, such as
+                // a retraction, has been applied yet.
                 let mut statement = sqlx::query(
                     "INSERT INTO archive_copy AS c (owner, assigned_at, copied_up_to, amended)
                      SELECT *, 0 FROM unnest($1::bigint[], $2::bigint[], $3::bigint[])
@@ -322,7 +344,9 @@ impl ArchiveDatabases {
                 let owners = changed.iter().map(|row| get::<i64>(row, 0));
                 let owners = owners.collect::<Result<Vec<i64>, Error>>()?;
                 affected += owners.len() as u64;
-                // The mover takes their new checksums from the copies.
+                // A placement's checksum covers the positions of the moved rows, so it would still reveal the loss. Once it is
+                // cleared, the mover computes a new one from the copy. The new `version` makes a step of the mover fail if that
+                // step has read the old placement.
                 let sql = "UPDATE archive_placement SET checksum = NULL, is_missing = false, version = version + 1
                            WHERE owner = ANY ($1)";
                 self.run_on_main(sqlx::query(sql).bind(owners)).await?;

@@ -1,4 +1,13 @@
-//! Looks up the names that a direct notification shows. `crate::names` decides which of them the recipient may see.
+//! Looks up the names that a direct notification shows: the name of the chat, and in a group chat that of the message's author. A
+//! *direct* notification is one that Eider itself sends to a push service such as APNs or FCM.
+//!
+//! A `Summary` describes the event. The bare JID of its `sender` identifies the chat: a person or a room. In a room, the resource
+//! of `sender` is the occupant's nickname. For a group chat message (`is_group`), `message.author` is the account that wrote it,
+//! unless the room keeps that secret.
+//!
+//! One query returns a `StoredName` for the chat and one for the author. It has the candidates for that address: the name in the
+//! recipient's roster, the name in a person's profile, or a room's configuration. `names::choose` then picks the one that the
+//! recipient may see.
 
 use std::sync::Arc;
 
@@ -11,7 +20,7 @@ use crate::account::cache::AccountCache;
 use crate::names;
 use crate::push::summary::Summary;
 
-/// The most characters of a name.
+/// Longer names are cut to this many characters.
 const NAME_MAX: usize = 64;
 const CACHED_MESSAGES_MAX: usize = 256;
 
@@ -28,7 +37,7 @@ impl Names {
         shorten(self.chat.as_deref().unwrap_or(summary.sender.bare_str()))
     }
 
-    /// The name or the nickname of the person who wrote a group chat message.
+    /// The name of the person who wrote a group chat message, or else their nickname. `None` for any other event.
     pub fn author(&self, summary: &Summary) -> Option<String> {
         let nick = summary.sender.resource().filter(|_| summary.is_group)?;
         Some(shorten(self.author.as_deref().unwrap_or(nick)))
@@ -42,7 +51,8 @@ fn shorten(name: &str) -> String {
         .collect()
 }
 
-/// Identifies a group chat message. The minute makes a late retry read the names again.
+/// Identifies a group chat message by its sender and its time (`at`). `minute` is the current minute, so that a notification that
+/// is retried later misses the cache and gets current names.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct MessageKey {
     sender: Jid,
@@ -58,7 +68,7 @@ impl NameCache {
         NameCache(Cache::new(CACHED_MESSAGES_MAX))
     }
 
-    /// Reads the names for one recipient. Groups and their members have the same names for everybody, so no roster applies.
+    /// Reads the names that one recipient may see. There are none if its account no longer exists.
     pub async fn read(
         &self,
         accounts: &AccountCache,
@@ -73,6 +83,8 @@ impl NameCache {
         let mut addresses = vec![chat.to_owned()];
         addresses.extend(summary.message.author.iter().map(BareJid::to_string));
         let query = async {
+            // Names from the recipient's roster are not used for a group chat message. The result of the query is then the same
+            // for all recipients, and can be cached.
             let roster = (!summary.is_group).then_some(viewer.id);
             let stored = accounts.storage().profile_names(roster, &addresses);
             stored.await.map(Arc::new)
@@ -92,7 +104,8 @@ impl NameCache {
             if stored.address != chat {
                 found.author = name;
             } else if stored.room_config.is_some() && !summary.is_group {
-                // A private message is from an occupant, and an invitation from the room.
+                // The event comes from a room, but is not a group chat message. A private message is from an occupant, so the
+                // title is the nickname. An invitation is from the room's bare JID, so the title is the room's name.
                 found.chat = summary.sender.resource().map(str::to_owned).or(name);
             } else {
                 found.chat = name;

@@ -1,7 +1,12 @@
-//! Starts the writer's task, and sends requests to it.
+//! Starts the archive writer's task, which commits all batches of messages on one connection, and sends requests to it.
 //!
-//! Each commit gets a *ticket*, a number. If the commit returns `Unknown`, the task later records its outcome under that ticket
-//! in the `CommitLedger`, where `resolve` finds it. An *owner* is the account or room that an archive belongs to.
+//! If the connection breaks during a commit, the commit can return `Unknown`. Each commit therefore gets a *ticket*, a number.
+//! The task later records the outcome under that ticket in the `CommitLedger`, where `resolve` finds it.
+//!
+//! The task's connection holds the *writer's lock*, an exclusive advisory lock in PostgreSQL. A new connection that obtains this
+//! lock knows that the old one can no longer commit.
+//!
+//! An *owner* is the account or room that an archive belongs to, and a *position* is the number of a row in that archive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -25,7 +30,8 @@ use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown}
 /// The maximum number of queued batches.
 const QUEUE_COMMITS_MAX: usize = 1024;
 
-/// The handle through which the engine sends requests to the writer task.
+/// The handle through which the engine sends requests to the writer task. It shares `ledger`, `connected`, `taken_by`, `problem`
+/// and `waiting` with the task.
 pub(crate) struct Writer {
     setup: Setup,
     /// `None` after `close`.
@@ -52,8 +58,10 @@ impl Writer {
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
-            // Each run of a cluster member has its own writer's lock. A member without a run takes `ARCHIVES`, which the other
-            // writers share, exclusively. A standalone server locks the whole database.
+            // This chooses the writer's lock. A standalone server takes `DATABASE`, which keeps every other server out. Cluster
+            // members write concurrently, so each *run* (one process of a member) has a lock of its own. A member always has a
+            // run when it starts a writer. The fallback, `ARCHIVES`, is a lock that the writers of all members share, so taking
+            // it exclusively would keep them all out.
             lock_key: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
@@ -99,12 +107,13 @@ impl Writer {
         let permit = sender
             .try_reserve()
             .map_err(|_| Error::Unavailable("too many commits are queued".into()))?;
-        // Counted first, because the task subtracts it on receipt.
+        // The request is counted before it is sent, because the task subtracts it on receipt, and the count must not underflow.
         self.waiting.fetch_add(1, Ordering::Relaxed);
         permit.send(request);
         Ok(())
     }
 
+    /// Stores a batch, and returns the positions of its rows.
     pub(crate) async fn commit(&self, batch: Commit) -> Result<Vec<Position>, CommitError> {
         let (answer, answered) = oneshot::channel();
         let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
@@ -115,7 +124,7 @@ impl Writer {
             deadline,
             answer,
         })?;
-        // The task always responds within the deadline.
+        // No timeout is needed here, because the task always responds within the deadline.
         answered
             .await
             .map_err(|_| Error::Unavailable("database is closed".into()))?
@@ -124,14 +133,16 @@ impl Writer {
     /// The commit's positions if it was stored, or `None` if not. Returns `Unavailable` while that is still unknown.
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
         let outcome = self.ledger.lock().take_outcome(unknown.ticket);
-        // A fenced member never learns the outcome; only its successor does.
+        // A member that the cluster has declared dead is *fenced*: it cannot connect again, so it never learns the outcome. It
+        // returns `Fenced` instead of `Unavailable`, which would make the caller keep asking.
         match &outcome {
             Err(Error::Unavailable(_)) => self.setup.check_fence().and(outcome),
             _ => outcome,
         }
     }
 
-    /// Drops an owner's cached position, so that the next commit reads it again. A removed owner then gets no more rows.
+    /// Makes the task drop the cached position of an owner's newest row, so that the next commit reads it from the database. That
+    /// commit then notices if the owner has been removed, and adds no rows for it.
     pub(crate) async fn forget(&self, owner: AccountId) -> Result<(), Error> {
         let (done, answered) = oneshot::channel();
         self.send(Request::Forget { owner, done })?;
@@ -163,6 +174,7 @@ impl Writer {
         self.taken_by.lock().clone()
     }
 
+    /// Describes the writer as a pool with one connection, which counts as in use while requests are queued.
     pub(crate) fn state(&self) -> PoolState {
         let waiting = self.waiting.load(Ordering::Relaxed);
         PoolState {
