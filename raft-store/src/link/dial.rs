@@ -1,4 +1,9 @@
-//! Dials one peer at its known addresses, with backoff. Each [`ConnectionClass`] gets its own connection.
+//! Dials one peer at its known addresses, with backoff. Each [`ConnectionClass`] (a kind of traffic, such as consensus or
+//! snapshots) gets its own connection, so that the kinds do not delay each other.
+//!
+//! One task per peer asks `Peer::to_dial` what is missing, and sleeps on `wake_dialler` while nothing is. Registered members
+//! are kept connected, and other connections are dialled on demand. A dial is *urgent* if a caller is waiting for it, and then
+//! skips the backoff. A peer that is neither registered nor in use is *forgotten*: its state is removed, and the task ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +23,11 @@ const MAX_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Backoff state for one peer.
 struct Backoff {
+    /// The time from the last attempt to the next, unless that is urgent.
     pause: Duration,
+    /// When the last attempt began, on the store's clock.
     last: Option<Duration>,
-    /// Which of the less likely addresses is next.
+    /// A counter that selects the second address of each dial, so that all addresses after the first are tried in turn.
     next: usize,
 }
 
@@ -34,6 +41,7 @@ impl Shared {
         };
         loop {
             let (class, urgent) = match peer.to_dial(self.stays_connected(peer.id)) {
+                // `forget` fails if a caller has begun to use the peer in the meantime.
                 ToDial::Forget if self.forget(&peer) => return,
                 ToDial::Forget | ToDial::Nothing => {
                     backoff.pause = MIN_INTERVAL;
@@ -59,7 +67,8 @@ impl Shared {
         }
     }
 
-    /// Tries the most likely address, and then one other.
+    /// Tries the most likely address, which the address book lists first, and then one other. Afterwards it sets the next
+    /// pause. A failure doubles it, and a peer that refuses the connection gets the maximum at once.
     async fn dial(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
@@ -79,6 +88,7 @@ impl Shared {
                 sleep(self.clock().wait(MIN_INTERVAL)).await;
             }
             backoff.last = Some(self.clock().now());
+            // Stop dialling as soon as the connection exists, for example because the peer has dialled this member.
             let filled = peer.changed.wait(|| peer.live(class).map(drop));
             outcome = tokio::select! {
                 biased;
@@ -95,14 +105,15 @@ impl Shared {
             Err(LinkError::Refused(_)) => MAX_INTERVAL,
             Err(_) => {
                 let longer = (backoff.pause * 2).min(MAX_INTERVAL);
-                // Jitter keeps two members from dialling each other in lockstep.
+                // Subtract up to a quarter at random, so that two members do not dial each other in lockstep.
                 longer - longer.mul_f64(self.parts.random.below(256) as f64 / 1024.0)
             }
         };
         peer.dial_ended(outcome.err());
     }
 
-    /// Also succeeds if the peer dialled at the same time and its connection is kept instead.
+    /// Connects to one address and runs the handshake. It also succeeds if the peer dialled at the same time and its connection
+    /// is kept instead, which the handshake reports as `Failed::Crossed`.
     async fn dial_at(
         self: &Arc<Self>,
         peer: &Arc<Peer>,

@@ -1,4 +1,8 @@
-//! Offline operations on Raft data: replaying a whole log, and creating a new one.
+//! The Raft side of disaster recovery, which creates a new cluster while no store is running.
+//!
+//! `replay` computes the state from a surviving member's snapshot and log. The caller then writes that state into a new
+//! directory, as the first snapshot of a cluster with one member. `sole_voter_meta` provides that snapshot's Raft metadata, and
+//! `begin_log` the log that goes with it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,15 +31,19 @@ pub(crate) struct Replayed {
     pub(crate) uncertain: u64,
 }
 
-/// Applies every entry in the log, committed or not.
+/// Applies every entry that follows the member's snapshot, whose content is `recovered.state`.
+///
+/// Entries that are not known to be committed are applied too. Some of them may have been acknowledged to a caller, and one
+/// disk cannot show which.
 pub(crate) fn replay(recovered: Recovered) -> Result<Replayed, OpenError> {
     let Recovered { log, mut state, .. } = recovered;
     let bounds = log.log_state();
     let end = bounds.last.map_or(0, |id| id.index + 1);
-    // Index 0 is the entry that founds a cluster.
+    // Start after the purged entries, and after those in the snapshot. An `applied()` of 0 can mean that nothing was applied,
+    // so in that case the replay includes index 0, the entry that founds the cluster.
     let mut next = bounds.purged.map_or(0, |id| id.index + 1);
     next = next.max(state.applied() + u64::from(state.applied() > 0));
-    // Everything in a snapshot was committed.
+    // Everything in a snapshot was committed, even if the commit index in the log is lower.
     let snapshot_end = next;
     while next < end {
         let entries = log.read(next..end, READ_BYTES)?;
@@ -48,6 +56,7 @@ pub(crate) fn replay(recovered: Recovered) -> Result<Replayed, OpenError> {
                 EntryPayload::Normal(command) => {
                     state.apply(entry.log_id.index, command.body())?;
                 }
+                // Raft's own entries change no data, so only the applied index advances.
                 EntryPayload::Blank | EntryPayload::Membership(_) => {
                     state.pass(entry.log_id.index)?;
                 }
@@ -74,7 +83,8 @@ pub(crate) fn sole_voter_meta(member: MemberId, index: u64) -> Result<Vec<u8>, O
     encode_meta(Some(last), &stored).map_err(raft_error)
 }
 
-/// Creates the log that follows a snapshot with the metadata from [`sole_voter_meta`].
+/// Creates the log that follows a snapshot with the metadata from [`sole_voter_meta`]. It has no entries, only the member's
+/// vote for itself in the same term as the snapshot. Returns once that vote is durable.
 pub(crate) async fn begin_log(
     settings: &Settings,
     parts: &Parts,

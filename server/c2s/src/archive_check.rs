@@ -1,6 +1,11 @@
 //! Checks whether a session restored after a failover has missed messages, by comparing its queue with the newest messages in the
 //! account's archive. The failed cluster member may have committed a message without sending it, or its carbon copy, to the
 //! session's mirror (its backup on another member). Only devices with push notifications are checked.
+//!
+//! The *queue* has the stanzas that the client has not acknowledged (XEP-0198). A message that is missing from it can still
+//! reach the session if it is a delivery *debt*: one that no client of the account has acknowledged yet. The account's *ledger*
+//! tracks the debts by their archive positions, and a session reads them from storage in a *catch-up*. Any other missing
+//! message is a gap, which the session records. A client that wants to resume waits for the result.
 
 use std::sync::Arc;
 
@@ -39,7 +44,8 @@ pub(crate) struct ArchiveCheck {
 }
 
 impl ArchiveCheck {
-    /// Returns `None` if the mirror did not record how far the client had acknowledged, as for devices without push.
+    /// Starts to check the messages since the newest stanza that the client had acknowledged before the failover. Returns
+    /// `None` if the mirror did not record that time, as for devices without push.
     pub fn start(
         parts: &Arc<SessionParts>,
         handle: &Arc<SessionHandle>,
@@ -81,6 +87,8 @@ async fn is_complete(
         if queue.iter().rev().any(has_id) {
             return true;
         }
+        // The message is not in the queue. Only a debt can be delivered again, and only to a session that takes its account's
+        // messages, which means that it is available with a priority of 0 or more.
         if !(row.flags.debt && handle.takes_messages() && reserve(parts, handle, row.pos.0)) {
             return false;
         }
@@ -104,17 +112,18 @@ fn is_for(handle: &SessionHandle, row: &ArchivedRow) -> bool {
     is_addressed || (handle.carbons() && copies.received)
 }
 
-/// Reserves the undelivered message at `position` for this session, so that it gets the message even if another session reads it
-/// first. Returns false if another client has already acknowledged it.
+/// Reserves the undelivered message at `position` for this session, so that it gets the message even if another session reads
+/// it first. Returns false if another client has already acknowledged (*paid*) it, or if the ledger cannot keep it.
 fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool {
     parts.sessions.with(handle.bare.as_str(), |entry| {
         let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {
             return false;
         };
-        // Record the debt without a session that holds it, and make this session read its stored messages.
+        // Make sure that the ledger knows the debt, without claiming that any session was sent it, and request a catch-up.
         entry.ledger.add(position, Holders::new());
         let _ = handle.mailbox.control(Control::CatchUp);
-        // Either the session has read the message already, or the debt now stays unpaid until it has.
+        // `can_skip_live` is true if this session's catch-up has read the message already. Otherwise `leave` keeps the debt
+        // unpaid until it has, whatever other clients acknowledge.
         entry.ledger.can_skip_live(position, handle.key) || entry.ledger.leave(position, handle.key)
     })
 }

@@ -2,6 +2,10 @@
 //!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to `members`
 //! members, once per seed. `trace.violated` fails the test. The flag of `kill` adds a power cut.
+//!
+//! Simulated clients write all the time, and `world.model` records what is committed. A full disk does not stop a member at
+//! once, because its log is stored in preallocated files (*segments*). The scripts make those small, so that the writes soon
+//! use them up. Even then, a follower keeps a reserve for the first entries that it would have to write as a new leader.
 
 use std::time::Duration;
 
@@ -16,7 +20,8 @@ script!(a_leader_without_space_gives_way, 3, 6);
 script!(a_cluster_without_space_is_read, 3, 4);
 
 impl World {
-    /// Makes the member's disk full. Its log still accepts entries until its preallocated files (segments) are used up.
+    /// Makes the member's disk full. `disk_faulty` tells the simulation's checks to expect I/O errors and stalls from this
+    /// member.
     fn fill_disk(&self, number: MemberIndex) {
         let member = &mut self.members.lock()[number];
         member.disk_faulty = true;
@@ -29,7 +34,8 @@ impl World {
         member.disk.set_capacity_bytes(u64::MAX);
     }
 
-    /// Checks that the member serves a linearizable read.
+    /// Checks that the member serves a linearizable read. The read runs behind the process's *gate*, through which the
+    /// simulation pauses or kills all tasks of that process.
     async fn check_read(&self, number: MemberIndex) {
         let process = self.active_process(number).expect("it runs");
         let until = Instant::now() + TIMEOUT;
@@ -52,7 +58,7 @@ impl World {
 mod run {
     use super::*;
 
-    /// The background checks verify that commits continue throughout.
+    /// Fills the leader's disk, twice. Each time another member must take over, and commits must continue.
     pub async fn a_leader_without_space_gives_way(world: &World) {
         world.override_settings(|_, settings| settings.segment_bytes = 32 << 10);
         world.start_cluster(3).await;
@@ -70,14 +76,14 @@ mod run {
             world.wait_until("another leads", TIMEOUT, another).await;
             world.wait_for_commits().await;
         }
-        // The third member, the only one with space, stays leader when the others accept no more
-        // entries.
+        // The third member is the only one with space, so it must be the leader now.
         let (last, _) = world.leader_and_store().expect("there is a leader");
         if full.contains(&last) {
             world.trace.violated(format!("{last} leads without space"));
         }
         let until = Instant::now() + TIMEOUT;
         while !world.no_commit_for(Duration::from_secs(5)).await && Instant::now() < until {}
+        // The followers' logs have filled up, so commits have stopped. The third member must still lead and serve reads.
         world.check_read(last).await;
         full.into_iter().for_each(|number| world.free_disk(number));
         world.wait_for_convergence(0..3).await;
@@ -88,7 +94,8 @@ mod run {
         world.override_settings(|_, settings| settings.segment_bytes = 32 << 10);
         world.start_cluster(3).await;
         (0..3).for_each(|number| world.fill_disk(number));
-        // Members that lost an election to one with space use up their remaining space.
+        // Each round waits until the logs are so full that commits stop, and then kills the leader. Its successor must still
+        // commit its first entry, from the reserve, because a new leader cannot serve reads before that.
         for _ in 0..3 {
             let until = Instant::now() + TIMEOUT;
             while !world.no_commit_for(Duration::from_secs(5)).await && Instant::now() < until {}

@@ -3,6 +3,14 @@
 //! Events with the same subject (the account or room that they concern) are sent one at a time, so they keep their order. Only
 //! one cluster member, the keeper, sends stored events. The order holds even while an old and a new keeper overlap, because
 //! neither sends an event before the earlier ones were accepted.
+//!
+//! A hook has two queues, each with its own loop. Events about stored changes wait in the database, and all others in the
+//! memory of the member on which they happened. Events are numbered within their queue.
+//!
+//! The loop first lists a page of *heads*: the number, subject and size of each event, without its body. It adds them to the
+//! `Schedule`, which keeps a backoff for each subject, and hands out the *batches* that are due. A batch is the oldest events
+//! of one subject. Only then are the bodies read, and sent by one task per batch. The loop removes an event from its queue only
+//! after the hook has accepted it, so all other state can be dropped and built again.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -37,6 +45,7 @@ type Numbered = (i64, HookEvent);
 pub(super) struct Memory {
     events: VecDeque<Numbered>,
     bytes: usize,
+    /// The number of the newest event that was added.
     last: i64,
 }
 
@@ -60,6 +69,7 @@ impl Memory {
         dropped
     }
 
+    /// Lists the next page of heads, and moves the cursor past them.
     fn heads(&self, cursor: &mut HookCursor) -> Vec<HookEventHead> {
         let first = self
             .events
@@ -124,13 +134,15 @@ struct Delivery {
 #[derive(Default)]
 struct Progress {
     schedule: Schedule,
+    /// How far the queue has been listed.
     cursor: HookCursor,
     /// Whether the queue may have events that the schedule lacks.
     has_unread: bool,
-    /// Whether the last page was full. The database cursor stays below numbers that a late commit may still add, so it can list
-    /// the same page again. Removing accepted events then brings new ones onto that page.
+    /// Whether the last page was full. A transaction can commit an event after others with higher numbers, so the database
+    /// cursor does not pass numbers that may still appear. It can therefore list the same page again, and the schedule ignores
+    /// the events that it knows. Later events then get onto that page only when accepted ones are removed.
     is_page_full: bool,
-    /// Batches whose events have not been read yet.
+    /// Batches that are due, but whose bodies have not been read yet.
     starting: Vec<Batch>,
     sending: JoinSet<Sent>,
     /// Accepted events that have not been removed from the queue yet.
@@ -141,7 +153,7 @@ impl Progress {
     /// Records the result of a batch, and returns whether it failed.
     fn finish(&mut self, result: Result<Sent, JoinError>) -> bool {
         let Ok(sent) = result else {
-            // The task has panicked. Its events are still in the queue.
+            // The task has panicked, and its batch is unknown. Its events are still in the queue, so start again from there.
             *self = Progress::default();
             return true;
         };
@@ -169,6 +181,7 @@ pub(super) async fn run(shared: Arc<Shared>, hook: Arc<Running>, queue: Queue) {
     poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut progress, mut has_failed) = (Progress::default(), false);
     loop {
+        // An empty memory queue needs no timer, because it has nothing to retry and each new event wakes the loop.
         let polls = queue == Queue::Database || hook.state.memory.lock().count() > 0;
         let can_read = progress.has_unread && !progress.schedule.is_full();
         tokio::select! {
@@ -210,6 +223,7 @@ impl Delivery {
             let before = progress.cursor;
             let heads = self.heads(&mut progress.cursor).await?;
             progress.is_page_full = heads.len() == PAGE_EVENTS as usize;
+            // List the next page at once only if the cursor has moved. Otherwise the loop would spin on the same page.
             progress.has_unread = progress.is_page_full && progress.cursor != before;
             for head in heads {
                 progress.schedule.add(head);

@@ -1,5 +1,14 @@
 //! Builds one SQL statement for a whole archive batch: a chain of `WITH` clauses over binary arrays. It contains only the
 //! clauses that the batch needs.
+//!
+//! The table `archive` has one row for each message and *owner* (an account or a room). The row's stanza is stored in one of
+//! three ways. A *shared* stanza is a row of the table `message`, to which the rows of all its owners refer, and its search
+//! words are in `message_text`. If an owner's version differs from the shared one, the row has it in `own_bytes`. A *compact*
+//! row also uses `own_bytes`, but for a compressed copy, and has `unpacked_size` and its own search `words`.
+//! `Commit::is_compact` selects compact rows instead of shared stanzas.
+//!
+//! `archive` and `message` are partitioned by `month`. All rows of a batch get the same month, normally that of its newest row,
+//! so a row and its shared stanza are always in the same month.
 
 use std::collections::BTreeMap;
 
@@ -60,6 +69,8 @@ pub(super) fn build(
     if builder.parts.is_empty() {
         return Ok(tombstones.map(|sql| (sql, builder.arguments)));
     }
+    // PostgreSQL runs every `WITH` clause that changes data, but skips a `SELECT` clause that nothing reads. The tombstones are
+    // written by a function call, so they must be the main query.
     let select = tombstones.as_deref().unwrap_or("SELECT 1");
     let sql = format!("WITH {} {select}", builder.parts.join(",\n"));
     Ok(Some((sql, builder.arguments)))
@@ -67,13 +78,16 @@ pub(super) fn build(
 
 /// The month of a time in UTC, counted from January of the year 0.
 pub(super) fn month_of(at: Timestamp) -> i32 {
-    // Days to a civil month: eras of 400 years that begin in March.
+    // This is Howard Hinnant's `civil_from_days`. Its years begin in March, so that a leap day is the last day of its year.
+    // 1970-01-01 is 719,468 days after 0000-03-01, and the calendar repeats with each era of 400 years, or 146,097 days.
     let days = at.0.div_euclid(86_400_000_000) + 719_468;
     let era = days.div_euclid(146_097);
     let day_of_era = days.rem_euclid(146_097);
+    // Take out the leap days, so that every year has 365: one in 4 years, except one in 100, but again one in 400.
     let year_of_era =
         (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    // From March on, five months have 153 days. March is month 0 here, so 2 is added below to count from January.
     let march_month = (5 * day_of_year + 2) / 153;
     ((year_of_era + era * 400) * 12 + march_month + 2) as i32
 }
@@ -103,7 +117,7 @@ struct PackedMessage {
     words: Option<String>,
 }
 
-/// Packs the messages that rows refer to.
+/// Compresses each message once. The result is indexed like `batch.messages`, and is `None` for a message that no row needs.
 fn pack_messages(batch: &Commit) -> Vec<Option<PackedMessage>> {
     let mut packed: Vec<Option<PackedMessage>> = batch.messages.iter().map(|_| None).collect();
     for row in batch.rows.iter().filter(|row| row.own_bytes.is_none()) {
@@ -135,6 +149,7 @@ fn columns<'b>(
         let count = count.ok_or_else(|| Error::Other("row without a message".into()))?;
         let Some((pos, at)) = assigned else { continue };
         let packed = packed.get(row.message).and_then(Option::as_ref);
+        // An owner's own version takes precedence over the compact form. A row with neither refers to the shared stanza.
         let packed = packed.filter(|_| row.own_bytes.is_none());
         let shared = row.own_bytes.is_none() && packed.is_none();
         *count += i16::from(shared);
@@ -158,9 +173,10 @@ fn columns<'b>(
     Ok(columns)
 }
 
+/// Adds the archive rows, with the shared stanzas and search words that they need.
 fn add_rows(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> Result<(), Error> {
-    // Imported history goes to month 0, because past months may have no partition. It is not compact, because it can be added below
-    // rows that the search index already covers.
+    // Imported history goes to month 0, the partition for rows of no calendar month, because past months may have no partition.
+    // It is not compact, because its positions can be lower than those of rows that the search index already covers.
     let first = allocation.rows.iter().flatten().next();
     let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
     let packed = if batch.is_compact && !is_history {
@@ -259,7 +275,8 @@ fn add_texts(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> 
     Ok(())
 }
 
-/// Adds the update of the owners' watermarks.
+/// Adds the update of the owners' watermarks. `acked_up_to` is the position up to which all messages are acknowledged, and
+/// `acked_above` has the acknowledged ranges beyond it. The `WHERE` condition keeps a watermark from moving back.
 fn add_owners(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     // A statement can update a row only once, so keep only the highest watermark of each owner.
     let mut newest = BTreeMap::<i64, (i64, Vec<u8>)>::new();

@@ -1,4 +1,8 @@
-//! `eider import`: its time against that of `eider storage copy`, its memory, and the latency of archived chat beside it.
+//! Measures `eider import` with a generated export file.
+//!
+//! With the server stopped, the import's time is compared with that of `eider storage copy` for the same data. Its peak memory
+//! is compared with that for a tenth of the messages, which shows whether memory grows with the input. With the server running,
+//! the 99th percentile (p99) of chat latency is measured in *windows* of a few seconds, before and during the import.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -26,12 +30,15 @@ const MEMORY_RATIO: &str = "memory against a tenth";
 const LATENCY_RATIO: &str = "p99 with import against without";
 
 const MESSAGES_PER_ACCOUNT: u32 = 1_000;
-/// Messages per second beside the import.
+/// Chat messages per second, before and during the import.
 const CHAT_RATE: u32 = 1_000;
 const WINDOW: Duration = Duration::from_secs(5);
+/// The number of windows that are measured before the import.
 pub(super) const BASELINE_WINDOWS: usize = 5;
 pub(super) const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 const SOURCE: &str = "export.xml";
+/// The imported accounts have only SCRAM-SHA-1 keys. The flag lets the import go on although the host must then stop offering
+/// the other SCRAM mechanisms.
 const IMPORT: [&str; 3] = ["import", SOURCE, "--withdraw-mechanisms"];
 /// SCRAM-SHA-1 keys, as most old servers have them. Nobody logs in with them.
 const KEYS: &str =
@@ -118,7 +125,7 @@ async fn into_running_server(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let connections = clients.login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT);
     let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
     sleep(run.options.warm_up_time()).await;
-    // Before the import, because the database does maintenance after it.
+    // Measure the baseline before the import, because the database is busy with maintenance after it.
     let (mut without, mut with) = (Vec::new(), Vec::new());
     for _ in 0..BASELINE_WINDOWS {
         without.push(window_p99(&mut chat, &mut server).await?);
@@ -183,6 +190,9 @@ fn write_source(directory: &Path, messages: u32) -> Result<()> {
         )?;
         let first = account * MESSAGES_PER_ACCOUNT;
         for number in first..messages.min(first + MESSAGES_PER_ACCOUNT) {
+            // `mixed` is a multiplicative hash of the number. It makes the ids unordered, and picks one of 10 senders and two
+            // words from vocabularies of 20,011 and 1,009, so that the search index gets varied text. Messages are one second
+            // apart.
             let (mixed, second) = (number.wrapping_mul(2_654_435_761), number - first);
             writeln!(
                 out,
@@ -201,6 +211,6 @@ fn write_source(directory: &Path, messages: u32) -> Result<()> {
         writeln!(out, "</archive></user>")?;
     }
     writeln!(out, "</host></server-data>")?;
-    // Otherwise the kernel would write it during the measurement.
+    // Sync the file now. Otherwise the kernel would write it to disk during the measurement.
     Ok(out.into_inner()?.sync_all()?)
 }
