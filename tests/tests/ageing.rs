@@ -1,4 +1,8 @@
 //! The short form of `load day`: an action needs about as many statements and buffers on an old, large database as on a new one.
+//!
+//! An *action* is something that users do, such as sending a message or searching. The test generates a history of one month, and
+//! one of five years with ten times the messages. On each, the clients of one group of contacts repeat every action, and
+//! `pg_stat_statements` reports how many statements PostgreSQL ran and how many buffers (pages) they accessed.
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::load::scenario::day::{Action, History, Service, Setup, play};
@@ -11,7 +15,8 @@ const SETTINGS: [&str; 3] = [
 ];
 /// Each new connection reads the catalog of all partitions once, and pools grow at unpredictable times.
 const OPTIONS: &str = "storage = { login_connections = 1, archive_connections = 1 }";
-/// PostgreSQL changes to a generic plan after five executions, so the first round only warms up.
+/// How often an action is played in one round. PostgreSQL changes to a generic plan after five executions, so an additional first
+/// round only warms up.
 const REPEATS: u32 = 6;
 /// Periodic work can fall into any round, so the cheapest one counts.
 const ROUNDS: u32 = 3;
@@ -30,7 +35,7 @@ struct Work {
     largest: String,
 }
 
-/// Reads and resets the statistics.
+/// Reads the statistics of one round, divided by its repeats, and resets them.
 async fn take_work(database: &mut PgConnection) -> Result<Work> {
     let rows: Vec<(String, f64, f64)> =
         sqlx::query_as(STATEMENTS).fetch_all(&mut *database).await?;
@@ -39,6 +44,7 @@ async fn take_work(database: &mut PgConnection) -> Result<Work> {
         .await?;
     let mut work = Work::default();
     for (sql, calls, buffers) in rows {
+        // These statements run on timers, so their number says nothing about the action. Only their cost per call is compared.
         if ["FROM hook_event", "FROM pg_locks", "FROM push_due"]
             .iter()
             .any(|queue| sql.contains(queue))
@@ -55,7 +61,7 @@ async fn take_work(database: &mut PgConnection) -> Result<Work> {
     Ok(work)
 }
 
-/// The work for each of [`Action::ALL`].
+/// The work for each of [`Action::ALL`], on a database with this many months and messages of history.
 async fn count(months: u32, messages: u32) -> Result<Vec<Work>> {
     let history = History {
         seed: 1,
@@ -114,6 +120,8 @@ async fn the_work_for_an_action_does_not_grow_with_age_or_size() -> Result<()> {
         } else {
             1.5
         };
+        // Three actions have fixed limits, with half a statement of tolerance. Refused spam and a new account's chat state to a
+        // non-contact must need no statement, and its message to a non-contact at most three.
         let statements_max = match action {
             Action::Spam | Action::StrangerTyping => 0.5,
             Action::Stranger => 3.5,

@@ -1,4 +1,8 @@
 //! A host offers only the SCRAM mechanisms that all its enabled local accounts can use.
+//!
+//! Each SCRAM hash needs its own keys, and an imported account may have only those for SHA-1. The server adds the missing keys
+//! when the account logs in with PLAIN, because it then sees the password. Once no enabled account lacks keys, the host offers
+//! all mechanisms again.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +17,8 @@ use crate::commands::{refused, run};
 const ALL: [&str; 4] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "SCRAM-SHA-1", "PLAIN"];
 const OLD: [&str; 2] = ["SCRAM-SHA-1", "PLAIN"];
 
-/// Creates accounts with only SCRAM-SHA-1 keys, as an import does.
+/// Creates accounts with only SCRAM-SHA-1 keys, as an import does. The keys are copied from the ordinary account `new`, so all
+/// have the same password.
 async fn add_old(server: &Server, database: &Config, names: &[&str]) -> Result<()> {
     server.add_accounts(&["new".to_owned()], PASSWORD).await?;
     let storage = eider_storage::open(database).await?;
@@ -57,12 +62,15 @@ async fn mechanisms_return_when_no_enabled_account_lacks_keys() -> Result<()> {
     )
     .await?;
     let features = offers(&server, &OLD).await?;
+    // The upgrade task (XEP-0480) is still offered. The channel-binding variant of a withdrawn mechanism is not.
     ensure!(features.contains("UPGR-SCRAM-SHA-512"), "{features}");
     ensure!(!features.contains("SHA-512-PLUS"), "{features}");
     let findings = server.json_rows(&["check", "--no-dns"])?;
     let findings = format!("{findings:?}");
     ensure!(findings.contains("lack newer SCRAM keys: 2"), "{findings}");
 
+    // Anna gets her keys by logging in, and Bert stops counting when he is disabled. Enabling him would withdraw the mechanisms
+    // again, which must be confirmed.
     Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
     run(&server, "user disable bert@localhost", "").await?;
     offers(&server, &ALL).await?;
@@ -81,7 +89,8 @@ async fn mechanisms_return_when_no_enabled_account_lacks_keys() -> Result<()> {
     let features = client.features.as_ref().context("no features")?.to_string();
     ensure!(!features.contains(">SCRAM-SHA-256<"), "{features}");
 
-    // The keys of accounts that have moved to a source do not count.
+    // With an account source, only the keys of the accounts in `local_accounts` count. Anna has all keys by now, and Bert still
+    // lacks some.
     let host = |local: &str| {
         format!(
             "hosts = [{{ name = 'localhost', source = {{ kind = 'command', command = {{ program = ['/bin/false'] }}, \
@@ -96,7 +105,8 @@ async fn mechanisms_return_when_no_enabled_account_lacks_keys() -> Result<()> {
     Ok(())
 }
 
-/// Clients differ in whether they normalise the fraction before they derive keys.
+/// Clients differ in whether they normalise the fraction before they derive keys, so this password has two forms. `stored_key`
+/// has a key for each form, of 64 bytes with SHA-512. The keys that a login adds must cover both, like those of a new account.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn added_keys_fit_every_form_of_the_password() -> Result<()> {
     let (server, password) = (Server::start(Kind::Eider, "")?, "½ of a password");

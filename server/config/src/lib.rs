@@ -2,6 +2,14 @@
 //!
 //! Later sources override earlier ones: defaults, credentials, the TOML file, the environment, the command line. A [`Config`]
 //! is immutable, and a reload replaces it as a whole.
+//!
+//! The macro `section!` declares a struct of options, each with its documentation and, after `=`, its default. Fields under
+//! `derived` are not options: the loader fills them in.
+//!
+//! An `#[option(…)]` line adds rules to an option or a section. `restart` means that a reload keeps the old value.
+//! `member_specific` means that the value may differ between the members of a cluster, so `eider check` does not compare it.
+//! `counted_per_member` marks a limit that each member counts separately. `checked_separately` leaves the ranges of a section's
+//! numbers to that section's own validation.
 
 mod access;
 mod acme;

@@ -1,5 +1,9 @@
-//! Receivers of every kind: online, flapping, offline, without stream management, without an archive,
-//! with two resources, with Bind 2. Only those with Bind 2 query their archive.
+//! The receiving clients of the loss test: online, flapping, offline, without stream management, without an archive, with two
+//! resources, and with Bind 2. Only those with Bind 2 query their archive.
+//!
+//! `run` receives while faults are injected, and `collect` logs in again at the end for the messages that are still missing. Both
+//! report to the `Record`, which the test's clients share. A `Channel` is a logged-in connection. `Management` is its stream
+//! management state (XEP-0198), which is passed to the next login to resume the session.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -104,7 +108,8 @@ pub struct Receiver {
     pub priority: i8,
     /// Its client ID and token, for Bind 2.
     pub device: Device,
-    /// How far it has fetched its archive.
+    /// How far it has fetched its archive. Its `ask` requests the next page unless one is awaited, and returns false once all
+    /// queries are complete. A receiver that does not query its archive has no queries.
     pub catch_up: CatchUp,
     pub record: Record,
     /// Set when it must disconnect.
@@ -121,6 +126,7 @@ impl Receiver {
         }
     }
 
+    /// Logs in, and tries to resume the session `old` if there is one.
     async fn open(
         &mut self,
         login_options: &LoginOptions,
@@ -150,6 +156,8 @@ impl Receiver {
         mut on_stanza: impl FnMut(&[u8]),
     ) -> bool {
         let client = (self.account, self.resource);
+        // Number the stanzas as stream management does. The record compares the numbers with the last count that the client has
+        // acknowledged (`last_sent_h`), to detect messages that are delivered again after their acknowledgement.
         let mut stanza_number = channel.connection.management.as_ref().map(|sm| sm.received);
         let is_open = channel
             .listen(time, |stanza| {
@@ -173,7 +181,8 @@ impl Receiver {
         is_open
     }
 
-    /// Records a stanza, and returns its message unless it is a carbon copy.
+    /// If a stanza has one of the test's messages, records by which route it arrived. Returns the message, unless it is a carbon
+    /// copy.
     fn note(&self, stanza: &[u8]) -> Option<Message> {
         if stanza.starts_with(b"<message")
             && let Some(message) = channel::body(stanza).and_then(Message::parse)
@@ -240,6 +249,7 @@ impl Receiver {
             }
             old_sm = channel.connection.management.take();
             if self.behaviour.flaps() {
+                // Forgetting the state makes the next login start a new session instead of resuming.
                 if random.below(2) == 0 {
                     old_sm = None;
                 }
@@ -273,6 +283,7 @@ impl Receiver {
                 continue;
             };
             self.record.note_new_session(self.account, self.resource);
+            // First finish the archive queries, and then wait for the messages that the server sends by itself.
             while self.catch_up.ask(&mut channel.connection)
                 && Instant::now() < until
                 && self.listen(&mut channel, POLL_INTERVAL, |_| ()).await

@@ -1,8 +1,13 @@
 //! Checks each membership against the previous one, and that elections and commits have a quorum.
 //!
-//! This is part of the simulation's reference model. A *configuration* is a set of voters; during a change, a
-//! membership is *joint* and has both the old and the new one. A *learner* receives the log but does not vote.
-//! `reporter` is the member whose event is checked, and an `Err` describes a violation.
+//! This is part of the simulation's reference model. A *configuration* is a set of voters; during a change, a membership is
+//! *joint* and has both the old and the new one, in that order. A *learner* receives the log but does not vote. `reporter` is the
+//! member whose event is checked, and an `Err` describes a violation.
+//!
+//! The model keeps a copy of each member's log and vote, and in `committed` the id of the committed entry at each index.
+//! `proposed` has every membership that was ever in a log, with its entry's id, even if that entry was overwritten later.
+//! `memberships` has the committed ones in order, each with its index. Memberships name members by id, whereas a `MemberIndex`,
+//! also called a number, is a member's position in the simulation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -95,6 +100,7 @@ impl Model {
     fn effective_membership(&self, reporter: MemberIndex) -> Option<&Membership> {
         let has = |id: &LogId| match self.members[reporter].log.get(&id.index) {
             Some(known) => known == id,
+            // The entry may have been purged from the log. Only committed entries are purged, so it must be the committed one.
             None => self.has(reporter, *id) && self.committed.get(&id.index) == Some(id),
         };
         let proposed = self.proposed.iter().filter(|(id, _)| has(id));
@@ -102,13 +108,15 @@ impl Model {
         newest.map(|(_, membership)| membership)
     }
 
-    /// All members, including those that were replaced.
+    /// All members, including those that were replaced after losing their disk. Their votes and acknowledgements still count.
     fn all_members_ever(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().chain(&self.replaced_members)
     }
 
     /// Checks that a new leader has the durable votes of a majority of each configuration.
     pub(super) fn check_election(&self, reporter: MemberIndex, vote: Vote) -> Checked {
+        // Voters store the vote as uncommitted, because it becomes committed only when the candidate has won. The model knows
+        // only each member's newest vote, so a member with this vote or any later one counts as having granted it.
         let requested = Vote {
             committed: false,
             ..vote
@@ -138,6 +146,7 @@ impl Model {
             .filter(holds)
             .map(|member| member.id)
             .collect();
+        // The index of the newest committed membership at or before the entry. It and all later proposals are candidates.
         let before = self.memberships.iter().rev();
         let before = before
             .map(|(index, _)| *index)
@@ -169,6 +178,7 @@ impl Model {
             .effective_membership(reporter)
             .cloned()
             .unwrap_or_default();
+        // `learner_since` has the time at which each current learner was added, for `check_promotion`.
         self.learner_since
             .retain(|learner, _| new.all.contains(learner));
         for joined in new.all.difference(&old.all) {
@@ -177,6 +187,7 @@ impl Model {
         let voters = |config: &Membership| config.voters.iter().flatten().copied().collect();
         let (old_voters, new_voters): (BTreeSet<u64>, BTreeSet<u64>) = (voters(&old), voters(&new));
         self.check_majority_is_up(&new, now)?;
+        // The first membership has no predecessor, and its voters were never learners.
         let promoted = new_voters
             .difference(&old_voters)
             .filter(|_| !old_voters.is_empty());
@@ -188,7 +199,8 @@ impl Model {
         checked
     }
 
-    /// Checks that a majority of the new voters is up.
+    /// If a change of voters begins, checks that a majority of the new voters is up, or went down too recently for the leader to
+    /// know. Only a joint membership begins such a change, so others pass.
     fn check_majority_is_up(&self, new: &Membership, now: Instant) -> Checked {
         let [_, voters] = &new.voters[..] else {
             return Ok(());
@@ -236,7 +248,9 @@ impl Model {
     /// Checks and records a committed membership.
     pub(super) fn commit_membership(&mut self, index: u64, new: Membership) -> Checked {
         if let Some((_, old)) = self.memberships.last() {
-            // The old and the new quorums must intersect.
+            // Every quorum of the old membership must intersect every quorum of the new one. Majorities of two sets always
+            // intersect if they are together larger than the union of the sets. A quorum has a majority of each configuration, so
+            // one such pair of an old and a new configuration is enough.
             let intersects = |one: &BTreeSet<u64>, other: &BTreeSet<u64>| {
                 let union = one.union(other).count();
                 let (quorum, other_quorum) = (one.len() / 2 + 1, other.len() / 2 + 1);
@@ -251,6 +265,7 @@ impl Model {
                 format!("quorums of {old:?} and {new:?} may be disjoint")
             })?;
         }
+        // `stable_voter_count` is the number of voters in the last membership that was not joint, or 0 before the first.
         if let [voters] = &new.voters[..] {
             let size = voters.len();
             ensure(matches!(size, 1 | 3 | 5), || {
@@ -269,7 +284,7 @@ impl Model {
         Ok(())
     }
 
-    /// How long a learner must wait, and how close it must be.
+    /// Sets the rules that promotions are checked against: how long a learner must wait, and how far its log may lag.
     pub fn set_rules(&mut self, rules: &raft_store::MembershipRules) {
         self.rules = rules.clone();
     }

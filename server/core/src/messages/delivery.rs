@@ -1,10 +1,16 @@
 //! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
 //! (RFC 6121 §8.5, XEP-0280).
 //!
-//! A stored message is a delivery *debt* until a client acknowledges it. The account's ledger (`sessions/ledger.rs`) records
-//! which sessions have been sent each one.
+//! A stored message is a delivery *debt* until a client acknowledges it, which *pays* it. A debt is identified by its *position*
+//! in the account's archive. The account's `Entry` has its sessions and its ledger (`sessions/ledger.rs`), which records the
+//! *holders* of each debt: the sessions that have been sent it. If a session's mailbox has no room for a debt, the message stays
+//! in storage, and the session reads it from there later.
 //!
-//! Those sessions are the debt's *holders*. A *gap* records that a session has missed something that will not be sent again.
+//! A session *takes messages* if it is available with a non-negative priority. Only such a session gets messages for the bare
+//! JID, or reads debts from storage. A *gap* records that a session has missed something that will not be sent again.
+//!
+//! The pipeline has decided beforehand where a `Message` goes and which rows it needs: one for the sender's archive (`outgoing`),
+//! one for the recipient's, both or neither. The archive writer commits the rows, and then calls this module through `Deliver`.
 
 use std::sync::Arc;
 
@@ -136,7 +142,8 @@ impl LocalDelivery {
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
     /// resources. `positions` are those of its committed rows.
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
-        // Confirm first, so that the sender's cluster member archives the message before a reply to it can arrive there.
+        // A message has a `receipt` if its sender is on another cluster member, which waits for this confirmation. Confirm first,
+        // so that the sender's member archives the message before a reply to it can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
         }
@@ -168,6 +175,8 @@ impl LocalDelivery {
             push.wake_for(message, positions);
         }
         (self.sessions.hooks).delivered(&message.events, message.is_stored());
+        // The message is for a remote server. It has a sequence number if it was stored in the outbox until that server confirms
+        // it.
         if let Some(outward) = message.outward {
             let outbound = Outbound {
                 stanza: message.stanza.clone(),
@@ -182,6 +191,7 @@ impl LocalDelivery {
         if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
+        // `notification` is the report of delivery that the sender has requested (XEP-0079). A bounce replaces it.
         if must_bounce {
             self.bounce_undelivered(&message.stanza);
         } else if let Some(notification) = &message.notification {
@@ -224,7 +234,7 @@ impl LocalDelivery {
                 let copy = carbons::sent(inner, &handle.bare, &handle.full);
                 let _ = handle.mailbox.push(Delivery::copy(copy));
             }
-            // Remember the message, so that an error reply to it is copied too (XEP-0280 §6.1).
+            // `entry.copied` remembers the message, so that an error reply to it is copied too (XEP-0280 §6.1).
             if wrapped.is_some() {
                 entry.copied.note(stanza);
             }
@@ -336,23 +346,27 @@ impl Deliver for LocalDelivery {
         self.deliver(message, positions);
     }
 
+    /// Called if delivering a committed message has panicked. The message is stored, so a session can still read it from there.
     fn failed(&self, message: &Message, positions: &[i64]) {
         let rows = message.rows.iter().zip(positions);
-        // No row was written if the owner has been removed.
+        // Position 0 means that no row was written, because its owner has been removed.
         for (_, position) in rows.filter(|(row, position)| row.debt && **position > 0) {
             self.owe(message.to.bare_str(), *position);
         }
     }
 
+    /// The rows that record the message's push notifications as pending. They are committed with the message.
     fn markers(&self, message: &Message) -> Vec<PushDue> {
         let markers = self.push.as_ref().map(|push| push.markers_for(message));
         markers.unwrap_or_default()
     }
 
+    /// Takes the acknowledgements that have changed since the writer last stored them.
     fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
         self.sessions.take_dirty_ledgers()
     }
 
+    /// The account's watermark: the position up to which its clients have acknowledged everything, or 0 if that is unknown.
     fn acknowledged(&self, bare: &str, account: AccountId) -> i64 {
         self.sessions.with(bare, |entry| {
             // After an account is removed and its name registered again, the ledger may belong to the other account.
@@ -364,6 +378,7 @@ impl Deliver for LocalDelivery {
         })
     }
 
+    /// The outbox sequence number for the next message to this remote domain.
     fn number(&self, domain: &str) -> i64 {
         self.remote_domains.number(domain)
     }
@@ -382,7 +397,8 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         .map(|stored| stored.position);
     let mut targets = targets(&entry.sessions, incoming);
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
-        // Otherwise the message would wait for a client that may never resume, although another one is connected.
+        // None of the chosen sessions is connected, so the connected ones with the highest priority get the message too.
+        // Otherwise it would wait for a client that may never resume.
         let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
         targets.extend(highest_priority(connected, stanza));
     }
@@ -413,8 +429,9 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
                     handle.mailbox.add_gap(Gap::State);
                 }
             }
-            // The client is disconnected or has push notifications. A group chat message counts as accepted, because an error
-            // would make a remote room remove the occupant. The client will read the room's archive instead.
+            // The mailbox is full, and the client is disconnected or has push notifications. A group chat message then counts as
+            // accepted, because an error would make a remote room remove the occupant. The client will read the room's archive
+            // instead.
             Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
                 accepted |= is_groupchat(stanza);
             }
@@ -427,8 +444,8 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
         for handle in targets.iter().filter(|one| overflowed.contains(&one.key)) {
-            // Keep the debt unpaid until this session has read it too. If the ledger cannot record that, another session's
-            // acknowledgement may clear the debt first, which leaves a gap.
+            // `leave` keeps the debt unpaid until this session has read it from storage too. If the ledger cannot record that,
+            // another session's acknowledgement may clear the debt first, which leaves a gap.
             let is_recorded = entry.ledger.leave(position, handle.key);
             if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
                 handle.mailbox.add_gap(Gap::State);

@@ -2,6 +2,10 @@
 //!
 //! A subscription is stored in the account's *row* of the room's affiliations. Its *nodes* are the kinds of event that it gets,
 //! such as messages or subject changes.
+//!
+//! A change takes several steps, because `Room` does no I/O. `subscription_request` checks what the room knows, and adds an
+//! `Effect::Store` to the effects that the room's task carries out. The task runs `check_new_subscribers`, which reads the
+//! database, and stores the row. The room then applies the change in memory, updates the account's sessions, and answers.
 
 use eider_base::errors::storage_error;
 use eider_core::spec::{Component, Target};
@@ -83,7 +87,8 @@ impl Room {
         Ok(())
     }
 
-    /// Checks a `<subscribe/>`, and returns the account's new row.
+    /// Checks a `<subscribe/>`, and returns the account's new row. `by_admin` is whether the requester is an admin or an owner,
+    /// who needs no password and may change a fixed nickname.
     fn subscribe(
         &self,
         account: &BareJid,
@@ -122,6 +127,7 @@ impl Room {
         Ok(row)
     }
 
+    /// The list of subscribers. It has their JIDs only if the requester may see the real senders of all messages.
     fn subscribers(&self, input: &Incoming) -> Element {
         let shows_jids = self.visible_senders(input) == Senders::All;
         let mut rows: Vec<_> = self
@@ -139,7 +145,9 @@ impl Room {
     }
 }
 
-/// Stores an account's new row. The request is answered once the account's sessions have been updated.
+/// The effect that stores an account's new row, and answers the request with `result`. `Change::Set` is the write to the
+/// database, here without new room settings. `RankChanges` is the same change for the room's memory, in the form that all changes
+/// of affiliations use. Its `then` runs afterwards: it updates the account's sessions, and only then sends the reply.
 fn store(
     input: &Incoming,
     account: BareJid,
@@ -168,11 +176,13 @@ impl Shared {
         room: &Room,
         ranks: &RankChanges,
     ) -> Result<(), StanzaError> {
+        // Other changes of affiliations come here too. Only one built by `store` is a subscription, with its request in `by`.
         let (true, Some(by), Some(row)) =
             (ranks.is_subscription, &ranks.by, ranks.affiliations.first())
         else {
             return Ok(());
         };
+        // An existing subscriber is only changing or ending its subscription.
         if room.subscription(&row.jid).is_some() {
             return Ok(());
         }

@@ -1,7 +1,7 @@
-//! The handler of each message from another cluster member. `eider_core::peers::messages` says what the messages mean.
-//! `source` names the sending process, and `source.repeated` is set if it sent the message before, to a home that then failed.
-//! `receipt` sends the reply, or reports a failure if it is dropped. A *doubt* marks a stanza that may be a duplicate, and a
-//! *guest* is the local stand-in for a session on another member.
+//! The handlers of the messages from other members, which `eider_core::peers::messages` describes. The sender's next message
+//! waits for a handler, so slow work is spawned. `receipt` sends the reply, or reports a failure if it is dropped. `source` is
+//! the sending process, and `source.repeated` is set if it sent the message before, to a home that then failed. A *doubt* marks a
+//! stanza that may be a duplicate, and a *guest* is the local stand-in for a session on another member.
 
 use std::sync::Arc;
 
@@ -250,7 +250,7 @@ impl Handle<Dispatcher> for messages::Clients {
 
 impl Handle<Dispatcher> for messages::Arrived {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        // Not spawned, to keep the order: a broken stream and its successor may both have delivered this stanza.
+        // This is not spawned, to keep the order: a broken stream and its replacement may both have delivered this stanza.
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
         let router = &dispatcher.parts.router;
         router

@@ -1,4 +1,13 @@
 //! Accounts on PostgreSQL.
+//!
+//! An account *owns* an archive, whose rows are numbered by *position*. Its row in `archive_owner` has its watermark, which says
+//! which messages its clients have acknowledged. Archive rows can share one row of `message`, whose `owners` counts them. A
+//! `Lease` is a connection borrowed from a pool. `events` are events for hooks, which are stored in the same transaction as their
+//! change.
+//!
+//! An account is removed in two stages, because its archive may be too large for one transaction. `remove` deletes the account
+//! and its small data, and adds its id to `removed_account`. `remove_step` then deletes the rest in batches. If that is
+//! interrupted, maintenance finds the id there and continues.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -21,8 +30,12 @@ use crate::{
 /// Archive rows of a removed account deleted in one transaction.
 const REMOVE_STEP_ROWS: i64 = 1000;
 
+/// The number of a host's accounts. Triggers on `account` keep it up to date.
 const COUNT: &str = "SELECT accounts FROM host_size WHERE host = $1";
 
+// The query for everything that a session needs to start. The function `login` reads its columns by number: 9 and 10 are the
+// watermark, 11 counts the pending subscription requests, 12 is whether a device has push notifications, and 13 to 19 are the
+// seven `status_columns`. The last, 22, is whether the private XML has settings for single conversations, such as muted rooms.
 macro_rules! login {
     ($condition:literal) => {
         concat!(
@@ -40,6 +53,7 @@ macro_rules! login {
     };
 }
 
+/// Reads `last_at` and `last_status`, which start at column `index`.
 fn last_activity(row: &PgRow, index: usize) -> Result<Option<LastActivity>, Error> {
     let at: Option<i64> = get(row, index)?;
     let status: Option<String> = get(row, index + 1)?;
@@ -49,6 +63,7 @@ fn last_activity(row: &PgRow, index: usize) -> Result<Option<LastActivity>, Erro
     }))
 }
 
+/// Reads the seven `status_columns`, which start at column `index`.
 fn status(row: &PgRow, index: usize) -> Result<AccountStatus, Error> {
     let columns = StatusRow {
         source: get(row, index)?,
@@ -204,7 +219,7 @@ impl Accounts for Postgres {
         let removed = hooks::end_with(&mut lease, result, events).await?;
         drop(lease);
         if removed {
-            // The writer may have assigned positions to the account until now. The following steps delete those rows too.
+            // The archive writer may have added rows for the account until now. The following steps delete those too.
             self.writer.forget(id).await?;
             loop {
                 let mut lease = self.begin().await?;
@@ -283,7 +298,7 @@ impl Accounts for Postgres {
     }
 }
 
-/// The statement that creates an account. Run it with [`create_within`].
+/// The statement that creates an account. It returns the new id, or no row if the account exists. Run it with [`create_within`].
 pub(super) fn create<'a>(
     host: &'a str,
     localpart: &'a str,
@@ -309,8 +324,8 @@ pub(super) fn create<'a>(
         .bind(MissingKeys::of(credentials).bits())
 }
 
-/// Creates an account in a transaction, which must be rolled back after an error. The insert locks the host's counter, so
-/// concurrent transactions cannot exceed the limit.
+/// Creates an account in a transaction, which must be rolled back after an error. The insert's trigger raises and locks the
+/// host's counter. The count therefore includes the new account, and concurrent transactions cannot exceed the limit.
 pub(super) async fn create_within(
     lease: &mut Lease,
     statement: Statement<'_>,
@@ -332,7 +347,8 @@ fn created(row: Option<PgRow>) -> Result<AccountId, Error> {
     id.ok_or(Error::Conflict("the account already exists"))
 }
 
-/// The statement that replaces an account's keys. It returns a row if the account exists.
+/// The statement that replaces an account's keys for a password change, and deletes its device passwords. It returns a row if the
+/// account exists. `missing_keys` records for which SCRAM hashes the account has no keys.
 pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'static> {
     sqlx::query(
         "UPDATE account SET credentials = $2, missing_keys = $3, device_passwords = '' WHERE id = $1 RETURNING id",
@@ -341,6 +357,7 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
     .bind(encode_credentials(credentials)).bind(MissingKeys::of(credentials).bits())
 }
 
+/// The first stage of a removal. Returns false if the account does not exist.
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     // The non-contacts that the account has written to must still count against its host's spam limit.
     let keep_counting = sqlx::query(crate::strangers::KEEP_COUNTING);
@@ -352,6 +369,7 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     // The recorded removal lets a later erasure find the account's rows in archive databases.
     let host = jid.split_once('@').map_or("", |(_, host)| host);
     record_removal(lease, id, Some(&jid), host).await?;
+    // The account's own pubsub nodes (PEP) are stored under its JID. `on_removal` covers tables that refer to its id.
     lease
         .execute(sqlx::query("DELETE FROM pubsub_node WHERE service = $1").bind(jid))
         .await?;
@@ -373,6 +391,7 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
 /// marks the removal as unfinished, and returns 0.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
     let (mut deleted, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
+    // These statements delete a batch from each of the other tables that can have many rows for one owner.
     for sql in crate::owners::after_removal() {
         let step = sqlx::query(AssertSqlSafe(sql))
             .bind(id.0)
@@ -398,7 +417,9 @@ pub(super) async fn delete_rows(
     limit: i64,
 ) -> Result<(u64, i64), Error> {
     // `o` finds the range of positions and monthly partitions to delete, and `d` deletes the rows. `r` lowers the reference
-    // counts of their shared messages. `archive_trim_spans` deletes the per-month position ranges that have no rows left.
+    // counts of their shared messages, which maintenance deletes once no row refers to them. `archive_trim_spans` deletes the
+    // per-month position ranges that have no rows left.
+    //
     // Until the next vacuum, the search for the oldest rows has to skip those that earlier steps deleted. The lower bounds keep
     // the deletion from scanning them again. The `IS NOT NULL` tests only give types to parameters that `condition` may not use.
     let sql = format!(
