@@ -1,11 +1,14 @@
-//! After power cuts, kills and disk errors, the log contains everything that it reported as
-//! durable, and nothing that was never written.
+//! After power cuts, kills and disk errors, the log contains everything that it reported as durable, and nothing that was never
+//! written.
 //!
-//! A test makes a sequence of calls. After the power cut, the log must reflect a prefix of the
-//! calls that includes all acknowledged ones.
+//! A test makes a sequence of calls, and applies each to a `Model` too, which is the expected content of the log. After the power
+//! cut, the log must equal the model after some prefix of the calls that includes all acknowledged ones.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. A *seal* marks the last
-//! frame as complete. Writes are queued until the test runs `jobs`. A snapshot is *published* once it is durable.
+//! The commit index is checked separately, because saving it causes no write of its own: it reaches the disk with the next call.
+//! The log must therefore come back with the index that was current at the last acknowledged call, or with a later one.
+//!
+//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. A *seal* marks the last frame
+//! as complete. Writes are queued until the test runs `jobs`. A snapshot is *published* once it is durable.
 
 #[path = "support/model.rs"]
 mod model;
@@ -25,10 +28,11 @@ struct History {
     states: Vec<Model>,
     /// The outcomes of the calls since the last start.
     outcomes: Vec<Outcome>,
+    /// The index in `states` of the state with which the log was last opened. All calls up to there count as acknowledged.
     calls_before_start: usize,
     /// The saved commit indexes, in order.
     saved_commits: Vec<Option<LogId>>,
-    /// For each of `states`: which of `saved_commits` was the newest when its call was made.
+    /// For each of `states`, the index in `saved_commits` of the commit index that was current when its call was made.
     commit_positions: Vec<usize>,
 }
 
@@ -77,8 +81,8 @@ impl History {
         settings
     }
 
-    /// Finds the log's commit index in `saved_commits`. It must not be older than the last acknowledged
-    /// call.
+    /// Returns the place of the log's commit index in `saved_commits`. Fails if it is not there, or is older than the one that
+    /// was current at the last acknowledged call.
     fn find_saved_commit(&self, member: &Member) -> Result<usize, String> {
         let oldest = self.commit_positions[self.acknowledged_calls()];
         let committed = member.log.committed();
@@ -90,7 +94,7 @@ impl History {
             .ok_or_else(|| format!("committed {committed:?}"))
     }
 
-    /// Opens the log on `disk`, and returns it with the number of calls that survived.
+    /// Opens the log on `disk`, and returns it with the number of calls that survived: the longest prefix whose model matches.
     fn open_and_check(&self, disk: &SimDisk) -> Result<(Member, usize), String> {
         let acknowledged_calls = self.acknowledged_calls();
         let settings = self.settings();
@@ -115,7 +119,8 @@ impl History {
         ))
     }
 
-    /// Continues the history from the first `surviving_calls` calls.
+    /// Continues the history from the first `surviving_calls` calls, and forgets the calls and commit indexes that were lost.
+    /// Opening the log counts as one more call, because it applies the published snapshot even if the call for that was lost.
     fn restarted(&mut self, member: &Member, surviving_calls: usize) {
         let commit_position = self.find_saved_commit(member).expect("it was checked");
         let published = self.latest().published;
@@ -186,7 +191,9 @@ fn run_script(disk: &SimDisk) -> Option<(Member, History)> {
     Some((member, history))
 }
 
-/// The combinations of states in which a power cut can leave the unsynced writes.
+/// The combinations of states in which a power cut can leave the unsynced writes, whose lengths are given. Each write is lost,
+/// complete, or torn at one of a few places: near its start, in the middle, near its end, or at a multiple of 512 bytes. Of a
+/// torn write, either the part before the cut survives (`First`) or the part after it (`AllBut`).
 fn combinations(unsynced: &[usize]) -> Vec<Vec<Keep>> {
     let mut combinations: Vec<Vec<Keep>> = vec![Vec::new()];
     for length in unsynced {
@@ -228,6 +235,7 @@ fn power_cut_at_every_write() {
         let unsynced = disk.unsynced();
         // One frame or preallocation write, plus the seals of full segments.
         assert!(unsynced.len() <= 5, "{unsynced:?}");
+        // Changes to file names can be unsynced too. The first `names_kept` of them survive.
         for names_kept in 0..=disk.unsynced_names() {
             for combination in combinations(&unsynced) {
                 let disk_after_cut =
@@ -254,6 +262,7 @@ fn check_accepts_appends(member: Member, mut model: Model, history: &History) {
     assert!(is_durable(&outcome));
     model.apply(&call);
     member.jobs.kill();
+    // This second cut loses all unsynced data, so the entries are found only if they were synced.
     let disk_after_cut = member.disk.after_power_cut(9, &|_| Keep::Nothing);
     let recovered = Member::open(&disk_after_cut, settings).expect("it opens");
     model
@@ -332,6 +341,8 @@ fn maybe_save_committed(random: &Seeded, member: &Member, history: &mut History)
     }
 }
 
+/// Draws a call that is valid in this state. `floor` is the first index that no snapshot covers. A snapshot usually ends at an
+/// existing entry, and now and then beyond the log's end, like one that a lagging member receives.
 fn random_call(random: &Seeded, model: &Model) -> Call {
     let term = model.vote.map_or(1, |vote| vote.term);
     let floor = model.published.map_or(0, |id| id.index + 1);

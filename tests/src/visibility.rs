@@ -1,11 +1,15 @@
 //! The model test of who may see what (`docs/reference/who-sees-what.md`).
 //!
 //! A *life* is a random sequence of steps by six people on two hosts and a remote server. Every message and profile value is
-//! unique. After each step, the test reads by the routes that the step can affect, and the model says for each reader and value
-//! whether it must, may or must not appear. A failing life is shrunk, and printed as a story.
+//! unique. A *route* is a way of reading such values, for example a push notification or an export. After each step, the test
+//! reads by the routes that the step can affect, and the model says for each reader and value whether it must, may or must not
+//! appear.
 //!
-//! `model.rs`, `rules.rs` and `list.rs` are the specification, and share no code with the server. `steps.rs` lists what people can
-//! do, and `routes.rs` how they can read. Lives share their servers, and use fresh names.
+//! A failing life is *shrunk*: it is replayed with fewer steps for as long as it fails in the same way, and is then printed as a
+//! story. Two failures count as the same if they have the same *sort*, which is the description of what is wrong, without names.
+//!
+//! `model.rs`, `rules.rs` and `list.rs` are the specification, and share no code with the server. `steps.rs` lists what people
+//! can do, and `routes.rs` how they can read. Lives share their servers, and use fresh names.
 
 mod cast;
 mod checks;
@@ -155,18 +159,20 @@ async fn live(life: &mut Life<'_>, seed: u64, options: &Options) -> Result<()> {
         }
     }
     ensure!(!kinds.is_empty(), "the options leave no kind of step");
+    // Every life begins by creating a room on each host.
     for step in opening(&random) {
         life.take(step).await?;
     }
     for _ in 0..options.steps {
         let kind = kinds[random.below(kinds.len() as u64) as usize];
-        // Most draws make no sense, such as leaving a room that one is not in.
+        // Most draws make no sense, such as leaving a room that one is not in. `take` skips those and returns false.
         for _ in 0..20 {
             if life.take(Step::draw(kind, &random)).await? {
                 break;
             }
         }
     }
+    // A life ends with a message to each room, and with everybody logging in to fetch offline messages.
     for step in closing(&random).filter(|step| options.allows(step.kind)) {
         life.take(step).await?;
     }
@@ -193,6 +199,8 @@ async fn shrink(site: &Site, mut best: Failure) -> Result<Failure> {
     let began = Instant::now();
     let mut length = best.steps.len().div_ceil(2);
     let sort = best.sort.clone().unwrap_or_default();
+    // A sort ends with the name of its route, if it has one. These three routes are slow, so a replay runs `check_end`, which
+    // reads them completely, only if the failure was on one of them.
     let needs_end = ["Push", "Hook", "Export"].iter().any(|r| sort.ends_with(r));
     while length > 0 {
         let mut end = best.steps.len();

@@ -1,5 +1,10 @@
 //! Relays bytes between a client's socket on this cluster member and its session on another, the *home*. They travel over a
 //! *wire*: a byte stream between two members.
+//!
+//! A wire limits the bytes in transit with *credit*. Sending uses it up, and the receiver returns it once it has passed the bytes
+//! on. The relay reads from the client only as much as it has credit for, and returns credit to the home only for bytes that it
+//! has flushed to the client. A slow reader on either side therefore slows down the sender, and does not fill this member's
+//! memory.
 
 use std::cell::RefCell;
 use std::io;
@@ -20,7 +25,8 @@ thread_local! {
 /// tag, so the client sees a lost connection and reconnects. If the session moves, the home *gives the client back*; this then
 /// returns the stream's state, which the caller forwards to the next home.
 pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> Option<Bytes> {
-    // The session acknowledges the client's data, so flushes towards the home need not wait.
+    // Normally a wire confirms that flushed bytes have been passed on. That is not needed for the client's data, because the
+    // session acknowledges it itself.
     home.relax();
     let mut relay = Relay {
         client,
@@ -36,12 +42,14 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
     if !relay.is_given_back {
         return None;
     }
-    // If the client does not read, the home eventually breaks the wire, which ends this wait.
+    // Flush the session's last output to the client. If the client does not read, the home eventually breaks the wire, which ends
+    // this wait.
     let flushed = |cx: &mut Context<'_>| match relay.poll_flush(cx) {
         Poll::Pending => relay.home.poll_broken(cx).map(|()| None),
         Poll::Ready(flushed) => Poll::Ready(flushed.ok()),
     };
     std::future::poll_fn(flushed).await?;
+    // Closing tells the home that no more of the client's bytes follow. The rest of what the home sends is the stream's state.
     relay.home.close();
     let mut state = Vec::new();
     relay.home.read_to_end(&mut state).await.ok()?;
@@ -83,6 +91,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
                     return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
                 }
                 self.waiting.advance(written);
+                // Free the buffer, so that an idle client holds none.
                 if self.waiting.is_empty() {
                     self.waiting = BytesMut::new();
                 }
@@ -109,6 +118,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
         Poll::Ready(Ok(()))
     }
 
+    /// Flushes the socket, and then returns the credit for the flushed bytes to the home.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.unflushed > 0 {
             ready!(Pin::new(&mut self.client).poll_flush(cx))?;
@@ -119,6 +129,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
 
     fn poll_to_home(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.client_ended {
+            // The credit never exceeds `WINDOW_BYTES`, so it fits the shared buffer.
             let credit = ready!(self.home.poll_credit(cx))?;
             let read = SCRATCH.with_borrow_mut(|scratch| {
                 let mut buf = ReadBuf::new(&mut scratch[..credit]);

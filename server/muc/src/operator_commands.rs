@@ -1,4 +1,8 @@
 //! Applies an operator's changes to a room's configuration and affiliations, whether or not the server is running.
+//!
+//! `apply_change` computes the result for both cases: `change_stored` calls it with a room's database rows, and
+//! `Room::apply_operator_change` with a loaded room. The operator's settings are turned into a submitted configuration form
+//! (XEP-0045 §10.2), so that they are validated exactly like those from an owner's client.
 
 use eider_core::presence::RoomChange;
 use eider_storage::{RoomAffiliation, RoomSettings};
@@ -22,13 +26,18 @@ pub(crate) fn short_name(var: &str) -> &str {
     var.rsplit(['_', '#']).next().unwrap_or(var)
 }
 
-/// Computes the configuration and the affiliations after a change. `archives` is whether the host allows archives.
+/// Returns the configuration after a change, and the affiliation rows that the change has to write. `known` has the current
+/// affiliations, and `archives` is whether the host allows archives.
+///
+/// Besides the affiliation, a user's row holds a reserved nickname, hats (titles in the room) and a subscription to the room's
+/// messages (MUC/Sub). A change of the configuration alone can therefore produce rows too.
 fn apply_change(
     config: &RoomConfig,
     known: &Affiliations,
     change: &RoomChange,
     archives: bool,
 ) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
+    // The form is built only for the names of its fields, so it needs no room address, admins or owners.
     let mut fields = config.form("", &[], &[]).fields;
     // Owners and admins are set through `change.affiliations`.
     fields.retain(|field| field.kind != Some(FieldKind::JidMulti));
@@ -48,6 +57,7 @@ fn apply_change(
                 "{name} is not a room setting; the settings are {names}"
             )));
         };
+        // A setting that is given several times becomes one field with several values.
         let mut taken = form.fields.iter_mut();
         match taken.find(|field| field.var.as_deref() == Some(*var)) {
             Some(field) => field.values.push(value.clone()),
@@ -56,6 +66,7 @@ fn apply_change(
     }
     let before = config;
     let mut config = before.submit(&form)?.config;
+    // Archiving cannot be turned on if the host forbids archives. If it is already on, it may stay on.
     config.archived &= before.archived || archives;
     let mut affiliations = Vec::new();
     for (jid, affiliation) in &change.affiliations {
@@ -69,6 +80,7 @@ fn apply_change(
         check_holder(&jid, affiliation)?;
         let old = known.get(jid.as_str());
         let nick = known.nick_as_member(jid.as_str());
+        // The user keeps any hats. Only members, admins and owners also keep their nickname, and with it their subscription.
         let entry = Entry {
             affiliation,
             nick: nick.filter(|_| affiliation > Affiliation::None),
@@ -79,6 +91,9 @@ fn apply_change(
     if known.would_lose_last_owner(&affiliations) {
         return Err(refuse("a room must keep at least one owner"));
     }
+    // These three add to the rows. A new password ends all subscriptions except those of the owners. Users without an affiliation
+    // who can no longer join lose their subscriptions and reserved nicknames. The operator's own changes to subscriptions come
+    // last.
     known.end_for_password(before, &config, &mut affiliations);
     known.end_lapsed(&config, &mut affiliations);
     known.add_subscriptions(&config, &change.subscriptions, &mut affiliations)?;
@@ -116,6 +131,7 @@ impl Room {
             affiliations: affiliations.clone(),
             ..RankChanges::default()
         };
+        // `change` is written to the database first. `update` is applied to the room in memory once that has succeeded.
         let update = Update::Config(Box::new(config), ranks);
         let change = Change::Set(Some(settings), affiliations);
         out.0.push(Effect::Store(change, Box::new(update)));

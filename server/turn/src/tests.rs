@@ -1,6 +1,9 @@
 //! The relay's rules, with messages passed to it directly and with real relay ports on loopback.
 //!
-//! Nothing here waits for a timeout. That a datagram was dropped is shown by a later one arriving first.
+//! In TURN (RFC 8656), a client requests an *allocation*: a port on the relay, through which it exchanges datagrams with *peers*.
+//! It needs a *permission* for each peer's IP address, and can bind a *channel* number to a peer for shorter messages.
+//!
+//! Nothing here waits for a timeout in real time. That a datagram was dropped is shown by a later one arriving first.
 //!
 //! Errors are STUN codes: 400 Bad Request, 401 Unauthorized, 403 Forbidden, 420 Unknown Attribute, 437 Allocation Mismatch,
 //! 438 Stale Nonce, 440 Address Family not Supported, 441 Wrong Credentials, 442 Unsupported Transport Protocol, 443 Peer Address
@@ -54,6 +57,7 @@ fn settings() -> Settings {
     }
 }
 
+/// Credentials that expire `seconds` from now. A negative number gives expired ones.
 fn credentials(account: &str, seconds: i64) -> Credentials {
     Secret::new(b"north").issue(account, NOW.saturating_add_signed(seconds))
 }
@@ -91,6 +95,7 @@ impl TestClient {
             session,
             received,
         };
+        // The first request is refused with a realm and a nonce, which `ask_as` keeps for signing the later ones.
         assert_eq!(user.ask(ALLOCATE, &[&udp()]), Err(401));
         user
     }
@@ -219,6 +224,9 @@ async fn the_own_address_leads_only_to_allocations() {
     assert_eq!(anna.bind(0x4000, SocketAddr::new(FORBIDDEN, 53)), Err(403));
     assert_eq!(anna.bind(0x4000, SocketAddr::new(PUBLIC, 53)), Err(403));
     assert_eq!(anna.permit(Ipv6Addr::LOCALHOST.into()), Err(443));
+    // A relay's address may be permitted, so that two allocations can reach each other. That must not expose other services
+    // there. The sockets below stand for such services: on this relay inside and outside its port range, and on another relay
+    // outside that range. Each sends a datagram to itself, which must be the first that it receives.
     anna.permit(PUBLIC).unwrap();
     anna.permit(OTHER_RELAY).unwrap();
     let bind = |address, mut ports: RangeInclusive<u16>| {
@@ -359,6 +367,7 @@ async fn permissions_nonces_and_allocations_expire() {
     }
     anna.ask(REFRESH, &[&Lifetime::new(u32::MAX)]).unwrap();
     advance(Duration::from_secs(3_500)).await;
+    // The nonce is now stale. The error carries a new one, so the retry succeeds. 102 seconds later, the allocation has expired.
     assert_eq!(anna.permit(PEERS), Err(438));
     anna.permit(PEERS).unwrap();
     tokio::time::sleep(Duration::from_secs(102)).await;
@@ -412,6 +421,8 @@ async fn requests_are_limited_per_network_or_account() {
         .session
         .build(REFRESH, TransactionId::generate(), &[])
         .unwrap();
+    // Both limits start again each second. The senders of the binding requests are all in one IPv6 network, and share its limit
+    // on replies. Anna's requests count against her account's limit of 128 KiB per second.
     for _ in 0..2 {
         advance(Duration::from_secs(1)).await;
         let replies = (0..300).filter_map(|last| anna.relay.handle(&from(last), &binding));
@@ -432,6 +443,8 @@ async fn requests_are_limited_per_network_or_account() {
 #[tokio::test]
 async fn a_binding_request_without_cookie_gets_the_plain_address() {
     let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
+    // A request of the old STUN (RFC 3489) has a 16-byte id, without the magic cookie. The response has the type 0x0101, the
+    // length 12, the same id, and one MAPPED-ADDRESS attribute (type 1, length 8): IPv4, port 0x0102 and the address.
     anna.client.address = "192.0.2.1:258".parse().unwrap();
     let response = anna
         .relay
@@ -466,15 +479,18 @@ async fn a_stream_is_framed_and_its_allocation_ends_with_it() {
     let mut response = Vec::with_capacity(1_000);
     stream.read_buf(&mut response).await.unwrap();
     relayed_address(&response).unwrap();
+    // The connection without an allocation is closed after the idle timeout. The one with an allocation stays open.
     unused.await.unwrap().unwrap();
     tokio::time::sleep(streams::IDLE_TIMEOUT).await;
     assert_eq!(relay.allocations(), 1);
+    // This announces 65,535 bytes of channel data.
     stream.write_all(b"\x40\x00\xff\xff").await.unwrap();
     assert_eq!(
         served.await.unwrap().unwrap_err().to_string(),
         "the message is too long"
     );
     assert_eq!(relay.allocations(), 0);
+    // The limit on allocations also limits connections. The two closed ones no longer count towards it.
     let permits: Vec<_> = (0..200)
         .filter_map(|_| relay.admit(anna.client.address))
         .collect();
@@ -505,7 +521,7 @@ async fn damaged_messages_cause_no_panic() {
         for value in 0..=u8::MAX {
             let mut damaged = original.clone();
             damaged[at] = value;
-            // Each one is admitted.
+            // Reset the rate limits, so that they do not drop the message before it is handled.
             anna.relay.0.lock().replies = ReplyLimit::new();
             anna.relay
                 .0

@@ -1,4 +1,9 @@
-//! The runner of the protocol scripts: its command line, the script language, patterns and the XML parser.
+//! Tests the runner of the protocol scripts: its command line, the script language, patterns and the XML parser.
+//! `tests/scripts/README.md` describes the options and the language.
+//!
+//! A *pass* is one run over the scripts: by TCP, WebSocket or BOSH, or on a cluster. A word on the command line selects the pass
+//! of that name, or else the scripts whose names contain it. By default, the passes other than TCP run only a *sample* of the
+//! scripts. In a `long` run, they also run the scripts that have their own configuration.
 
 use anyhow::Result;
 use eider_tests::scripts::options::{Options, Pass, runs_other_tests};
@@ -41,6 +46,8 @@ fn unknown_options_are_rejected() {
 
 #[test]
 fn a_filter_is_shared_only_when_cargo_runs_other_tests() {
+    // A filter is *shared* if Cargo also passes it to other test binaries, for which it may be meant. The runner tells that from
+    // its parent's command line in `/proc`, where the words are separated by NUL.
     let shared = |line: &str| runs_other_tests(&line.replace(' ', "\0"));
     assert!(shared("/usr/bin/cargo test --workspace roster"));
     assert!(!shared("cargo test --test scripts -- roster"));
@@ -50,6 +57,8 @@ fn a_filter_is_shared_only_when_cargo_runs_other_tests() {
 
 #[test]
 fn rows_become_scripts() {
+    // `define` declares the step `say`. Each line under `rows` becomes a script of its own: the common steps, followed by those
+    // after the row's name. Row "two" thus logs in, sends `<iq/>` and expects nothing.
     let text = "# config: a = 1\nromeo/x logs in\ndefine say $what\n    romeo/x sends\n        <$what/>\n\
         rows\n    one | say message\n    two | say iq | romeo/x gets nothing\n";
     let scripts = parse("f", text).unwrap();
@@ -62,6 +71,8 @@ fn rows_become_scripts() {
     assert!(scripts[1].accounts.contains("romeo"));
 }
 
+/// Whether `got` matches the pattern `expected`. In a pattern, `{name}` captures a value into `values`, or must equal the one
+/// captured earlier. `{any}` matches anything, and `...` allows additional children and attributes.
 fn check(expected: &str, got: &str, values: &mut Values) -> bool {
     let expected = parse_all(expected).unwrap().remove(0);
     let got = parse_all(got).unwrap().remove(0);

@@ -1,8 +1,17 @@
 //! Checks that steps are valid and converge, for every view of four members and for selected larger ones.
 //!
-//! A *view* is what the leader knows about all members, and a *step* is the one membership change that it derives from it. A
-//! learner may vote once it has been *steady* (responding and caught up) for 10 s. A *barred* member has lost acknowledged data.
-//! `View::small_for` is how long there have been fewer than six members; after 600 s, five voters become three.
+//! A *view* is what the leader knows about all members, and a *step* is the one membership change that it derives from it. The
+//! tests apply steps to a view themselves (`after`), without running Raft.
+//!
+//! The *Raft membership* consists of voters and learners. `View::voters` normally has one set, and has the old and the new set
+//! during a change (a *joint* configuration). A learner may vote once it has been *steady* (responding and caught up) for 10 s,
+//! and a voter is *lost* once it has been silent for 10 s. `View::small_for` is how long fewer than six members have been
+//! responding; after 600 s, five voters become three. `View::formats` has the cluster's data format, and the highest one that all
+//! members support.
+//!
+//! A member's `live` says whether the replicated state counts its process (its *run*) as alive, and is `None` if the member is
+//! not registered. It is `leaving` if its removal was requested, `barred` if its disk has lost acknowledged data, and `removed`
+//! once it has been removed permanently. It is *departing* in all three cases, and also if it has been dead for too long.
 
 mod histories;
 mod stopping;
@@ -18,6 +27,7 @@ fn ids(ids: impl IntoIterator<Item = u64>) -> BTreeSet<MemberId> {
     ids.into_iter().map(MemberId).collect()
 }
 
+/// A healthy member that has been steady for long enough to vote.
 fn ready(zone: &str) -> ObservedMember {
     ObservedMember {
         live: Some(true),
@@ -59,6 +69,7 @@ impl View {
         next_step(self, &Rules::default())
     }
 
+    /// The new voters, if the next step changes them.
     fn next_voters(&self) -> Option<BTreeSet<MemberId>> {
         match self.next() {
             Next::Do(Step::Voters(voters), _) => Some(voters),
@@ -66,6 +77,7 @@ impl View {
         }
     }
 
+    /// The view once `step` has been carried out. A voter that loses its vote becomes a learner.
     fn after(&self, step: &Step) -> Self {
         let mut view = self.clone();
         match step {
@@ -82,6 +94,7 @@ impl View {
             Step::RemoveLearner(id) => {
                 view.learners.remove(id);
             }
+            // A removed member stays in the view for as long as the Raft membership still names it.
             Step::Remove(id) if self.is_in_membership(*id) => {
                 let seen = view.member_mut(id.0);
                 (seen.live, seen.removed) = (None, true);
@@ -98,6 +111,7 @@ impl View {
     fn check(&self, step: &Step) {
         let rules = Rules::default();
         let is_leaving = |id: &MemberId| self.is_departing(*id, &rules);
+        // In a joint configuration, the only valid step is to finish it.
         if let [_, .., last] = self.voters.as_slice() {
             assert_eq!(*step, Step::Finish(last.clone()), "{self:?}");
             return;
@@ -146,6 +160,8 @@ impl View {
                     view = view.after(&step);
                 }
                 Next::Waits(_) | Next::Idle => {
+                    // A departing member that has left the Raft membership is removed only after its run has ended. Simulate that
+                    // end, which makes further steps possible.
                     let ending: Vec<_> = view.runs_to_end(&Rules::default()).collect();
                     if ending.is_empty() {
                         return view;
@@ -163,6 +179,8 @@ impl View {
 /// The number of member conditions that `condition` can produce.
 const CONDITIONS: usize = 8;
 
+/// A member in one of these conditions, from 0 to 7: healthy, not yet steady, briefly silent, dead, dead for over a day and so
+/// due for removal, leaving, removed, and barred.
 fn condition(which: usize, zone: &str) -> ObservedMember {
     let mut seen = ready(zone);
     let silent = |seen: &mut ObservedMember, for_seconds| {
@@ -217,6 +235,7 @@ fn every_view_of_four_members_settles() {
                 .filter(|at| kind_of(*at) / CONDITIONS == role)
                 .map(|at| at as u64))
         };
+        // Only views with an odd number of voters are checked.
         if role(2).count() % 2 == 0 {
             continue;
         }
@@ -246,6 +265,7 @@ fn every_view_of_four_members_settles() {
             assert!(settled.current_voters().len() % 2 == 1);
             assert!(settled.current_voters().len() >= view.current_voters().len().min(3));
             let rules = Rules::default();
+            // `Fitness` is ordered from best to worst, so this also covers removed and barred voters.
             let is_lost = |id: &MemberId| fitness(&settled, &rules, *id) >= Some(Fitness::Lost);
             let fit = |id: &MemberId| fitness(&settled, &rules, *id) == Some(Fitness::Fit);
             let is_replaceable =

@@ -1,4 +1,12 @@
-//! A list of nodes sorted by their lower key bounds (borders). It holds the chunks of a branch, or the branches of a map.
+//! A list of nodes sorted by their lower key bounds (*borders*). The map has three levels: it consists of branches, a branch of
+//! chunks, and a chunk of records. A `Row` holds the branches of a map, or the chunks of a branch.
+//!
+//! To find the node for a key without comparing whole borders, the row keeps a *head* for each: the eight bytes that follow the
+//! prefix which all borders share, as a number. If that prefix is `user/`, the head of the border `user/anna` is made from
+//! `anna`. A search compares heads first, and compares whole borders only where the heads are equal.
+//!
+//! The first child also holds all keys below its border, so that border never decides a search. It is left out of the shared
+//! prefix, and its head is 0.
 
 use super::border::Border;
 use super::chunk::insert_at;
@@ -16,13 +24,13 @@ pub(super) struct Child<T> {
 #[derive(Clone)]
 pub(super) struct Row<T> {
     pub(super) children: Vec<Child<T>>,
-    /// The eight bytes after each border's common prefix, as a number. Most searches need only these. The first is 0.
+    /// The head of each child, in the same order.
     pub(super) heads: Vec<u64>,
     /// The length of the prefix shared by all borders except the first.
     common: usize,
 }
 
-/// The first eight bytes as an order-preserving number.
+/// The first eight bytes, padded with zeros, as a number. If two such numbers differ, they are ordered like the bytes.
 fn head(bytes: &[u8]) -> u64 {
     let mut whole = [0; 8];
     let length = bytes.len().min(8);
@@ -58,6 +66,7 @@ impl<T> Row<T> {
     fn rebuild_heads(&mut self) {
         let borders = self.children.iter().map(|child| child.from.as_bytes());
         let mut borders = borders.skip(1);
+        // The borders are sorted, so a prefix that the lowest and the highest share is shared by all.
         let first = borders.clone().next().unwrap_or_default();
         let last = borders.clone().next_back().unwrap_or_default();
         let common = first.iter().zip(last).take_while(|(f, l)| f == l).count();
@@ -75,6 +84,8 @@ impl<T> Row<T> {
             return 0;
         };
         let common = &second.from.as_bytes()[..self.common];
+        // `begin..end` are the children whose borders must be compared with the key: those with the same head as the key, or all
+        // if the key lacks the shared prefix. The borders before them are below the key, and those after them are above it.
         let (begin, end) = match key.strip_prefix(common) {
             Some(rest) => {
                 let head = head(rest);
@@ -89,6 +100,7 @@ impl<T> Row<T> {
         };
         let undecided = &self.children[begin..end];
         let below = undecided.partition_point(|child| child.from.as_bytes() <= key);
+        // The key belongs to the last child whose border is not above it, or to the first child if there is none.
         (begin + below).saturating_sub(1)
     }
 

@@ -52,9 +52,12 @@ impl Presence {
             .iter()
             .filter(|contact| is_unblocked(&contact.jid))
         {
+            // Another entry of the block list, such as one for the whole domain, may still apply.
             if own.blocks(&contact.jid.to_jid()) {
                 continue;
             }
+            // A remote contact's presence is not known here, so it is requested with a probe. That is skipped if no session of
+            // the account asks for its contacts' presence.
             if self.remote_domains.has(&contact.jid.to_jid()) {
                 if contact.state.from() {
                     self.share_presence(account, &contact.jid, false, false)
@@ -71,6 +74,7 @@ impl Presence {
                 }
                 continue;
             }
+            // A local contact may refuse the account in turn, for example by blocking it.
             let theirs = self.load_account(&contact.jid).await?;
             if refuses(theirs.cache.as_deref(), &account.to_jid()) {
                 continue;
@@ -87,14 +91,17 @@ impl Presence {
         Ok(())
     }
 
-    /// The addresses that match `jid` and see the session's presence, as contacts or through directed presence.
+    /// The addresses that match the block list entry `jid` and see the session's presence, as contacts or through directed
+    /// presence.
     fn viewers(&self, own: &AccountData, session: &SessionHandle, jid: &Jid) -> Vec<Jid> {
         let mut viewers: Vec<Jid> = session.directed();
+        // Contacts see only an available session, which is one with a priority. `shows_to` applies its privacy settings.
         if session.priority().is_some() {
             let contacts = own.contacts.iter().filter(|contact| contact.state.from());
             let contacts = contacts.filter(|contact| session.shows_to(&contact.jid.to_jid()));
             for contact in contacts.filter(|contact| same_account(jid, &contact.jid)) {
-                // If the entry has a resource, only that resource is notified.
+                // If the entry has a resource, only that resource is notified. Otherwise the contact's bare JID is, and the
+                // address with the placeholder "x" is discarded.
                 let is_bare = jid.resource().is_none();
                 viewers.push(
                     match contact.jid.with_resource(jid.resource().unwrap_or("x")) {

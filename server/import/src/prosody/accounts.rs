@@ -1,4 +1,9 @@
 //! Reads credentials, rosters, vCards, private XML, block lists and last activity.
+//!
+//! Prosody keeps each kind of data in a *store*, with one Lua table per user. Each method of `Reader` here converts one such
+//! table, and `at` names its host, store and user. The records go to the `sink`. `emit` passes on a record, or reports why there
+//! is none. `sink.covers` declares that the source has all of the owner's data of these kinds, so that a repeated import may
+//! remove what is no longer there. Metronome is a fork of Prosody with nearly the same stores.
 
 use super::{ReadLocation, Reader, stanzas, string, time};
 use crate::lua::Value;
@@ -7,6 +12,7 @@ use crate::{Error, Kind, Record, values};
 
 impl Reader<'_> {
     pub(super) fn account(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
+        // Any field that is not in this list causes a warning.
         let known = "password salt iteration_count stored_key server_key stored_key_256 server_key_256 stored_key_384
             server_key_384 stored_key_512 server_key_512 created updated disabled disabled_meta locked";
         self.unknown_fields(at, "an account", table, known)?;
@@ -19,6 +25,7 @@ impl Reader<'_> {
     pub(super) fn roster(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
         let owner = at.account();
         self.sink.covers(&owner, &[Kind::Contact, Kind::Request])?;
+        // The unanswered subscription requests are in the roster's metadata, by sender. Each is `true` or the stored stanza.
         let mut requests: Vec<_> = table.metadata().get("pending").named().collect();
         for (jid, item) in table.named() {
             // Before 0.10, and still in Metronome, the requests are stored like a contact with the address `pending`.
@@ -51,6 +58,7 @@ impl Reader<'_> {
         };
         let record = stanzas::xml_of(card).map(|xml| Record::VCard { xml });
         self.emit(at, &owner, Kind::VCard, record)?;
+        // This keeps a vCard from being built from the owner's PEP items later.
         self.has_vcard.insert(owner);
         Ok(())
     }
@@ -148,6 +156,8 @@ fn account(table: &Value) -> Result<Account, String> {
     Ok(account)
 }
 
+/// Reads the SCRAM keys whose field names end with `suffix`. `values::key` decodes a key and derives its hash function from its
+/// length, which must give the same function for both keys.
 fn keys(table: &Value, suffix: &str) -> Option<Keys> {
     let key = |name| values::key(table.get(&format!("{name}{suffix}")).text()?);
     let ((hash, stored_key), (other, server_key)) = (key("stored_key")?, key("server_key")?);

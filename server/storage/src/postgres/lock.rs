@@ -1,6 +1,13 @@
-//! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends. A
-//! *run* is one process lifetime of a member, and has its own lock (see `fence`). In `pg_locks`, `objsubid` is 2 for a lock with
-//! two 32-bit keys, and 1 for a lock with one 64-bit key, whose halves are in `classid` and `objid`.
+//! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends.
+//!
+//! There are two kinds. Most locks have two 32-bit keys: `CLASS`, and a number that the functions here call `lock`. The lock of a
+//! *run*, which is one process lifetime of a member, has a single 64-bit `key` instead. Every connection through which the run
+//! may write holds that lock in shared mode. Once the run is declared dead, another member can thus find those connections and
+//! terminate them (see `fence`).
+//!
+//! The view `pg_locks` shows both kinds in the unsigned 32-bit columns `classid` and `objid`, which hold the two keys, or the
+//! upper and lower half of the single key. `objsubid` is 2 for the first kind and 1 for the second. The mask 4294967295 in the
+//! queries selects the lower 32 bits of a number.
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
@@ -69,7 +76,8 @@ pub(super) fn share_run_sql(key: i64) -> String {
 
 /// Whether no connection has a run's lock.
 pub(super) async fn is_free(lease: &mut Lease, key: i64) -> Result<bool, Error> {
-    // Held only until the statement ends, so that a caller that freezes blocks nobody.
+    // The exclusive lock is granted only if no connection shares it. It is released when the statement ends, so that a caller
+    // that freezes blocks nobody.
     let statement = sqlx::query("SELECT pg_try_advisory_xact_lock($1)").bind(key);
     Ok(scalar(lease.optional(statement).await?)? == Some(true))
 }
@@ -93,7 +101,8 @@ pub(super) async fn idle_seconds(lease: &mut Lease, key: i64) -> Result<Option<f
     Ok(scalar(lease.optional(statement).await?)?.flatten())
 }
 
-/// The client addresses of the connections that share a lock whose key begins with `tag`.
+/// The client addresses of the connections that share a lock whose 64-bit key has `tag` as its highest byte. The keys of all runs
+/// have the same highest byte, so this finds the connections of any run.
 pub(super) async fn holder_addresses(lease: &mut Lease, tag: i64) -> Result<Vec<String>, Error> {
     let sql = "SELECT DISTINCT coalesce(host(a.client_addr), 'this machine')
          FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid

@@ -1,8 +1,11 @@
 //! Stores the message of a request with an `Idempotency-Key` exactly once, however often the request runs.
 //!
-//! All attempts run on the same member, one at a time, or on its successor once it can no longer write. An attempt first searches
-//! the archive that is written last: the room's, the sending account's, or else the recipient's. If the message is not there,
-//! it is sent like a client's resend, so that the recipient's home drops it if only that side was stored.
+//! Each run of the request is an *attempt*. All attempts run on the same cluster member, one at a time, or on its successor once
+//! that member can no longer write. So no other attempt can store the message while one is looking for it.
+//!
+//! An attempt first searches the archive that is written last: the room's, the sending account's, or else the recipient's. If the
+//! message is there, it has been stored completely. If not, an earlier attempt may still have stored only the recipient's copy.
+//! The message is therefore marked as a possible resend, so that the recipient's home drops it if it already has it.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +24,8 @@ use super::Route;
 use crate::operations::{Context, rooms};
 use crate::protocol::{Failure, FailureKind};
 
-/// A first attempt that gets here within this time cannot have been overtaken by a later one, and needs no search.
+/// A first attempt can be delayed for so long that the request is repeated, and the repeat stores the message first. One that
+/// gets here within this time cannot have been overtaken like that, and needs no search.
 const ON_TIME_SECONDS: u64 = 2;
 /// The tolerated difference between the clocks of two members.
 const SKEW_SECONDS: u64 = 60;
@@ -84,6 +88,7 @@ struct Side<'a> {
 }
 
 impl Side<'_> {
+    /// Whether this side has stored the message since that time. Fails if there are too many rows to search.
     async fn has(
         &self,
         context: &Context,
@@ -139,7 +144,8 @@ impl Route {
         if self.is_stored(context, &stanza, since).await? {
             return Ok(());
         }
-        // An earlier attempt would have left no trace of such a message, so the failed search proves nothing.
+        // If such a message is never stored, an earlier attempt may have sent it without leaving a trace. The search then proves
+        // nothing, and sending the message again could duplicate it.
         if attempt.is_repeat && !would_be_stored {
             return Err(cannot_tell());
         }
@@ -147,7 +153,8 @@ impl Route {
         self.send(context, message, Some(since)).await
     }
 
-    /// False for a room without an archive. An account without one keeps the keys for duplicate detection instead.
+    /// Whether a message to this recipient leaves a trace. That is false only for a room without an archive. An account without
+    /// one stores a *resend key* instead: a fingerprint of the message, by which a duplicate is recognised.
     async fn keeps_messages(&self, context: &Context) -> Result<bool, Failure> {
         if !self.is_to_room() {
             return Ok(true);
@@ -163,6 +170,7 @@ impl Route {
         self.kind == "groupchat"
     }
 
+    /// Whether an earlier attempt has stored the message in the archive that is written last.
     async fn is_stored(
         &self,
         context: &Context,

@@ -1,7 +1,12 @@
-//! Periodically checks accounts against their host's account source, such as LDAP. It disables those that the source no
-//! longer allows, and enables those that it allows again.
+//! Periodically checks accounts against their host's account source, such as LDAP. It disables those that the source no longer
+//! allows, and enables those that it allows again.
 //!
 //! It runs on the keeper, the one cluster member that does maintenance. It stores no state, so a new keeper starts a new round.
+//!
+//! A misconfigured source reports every user as absent, and must not lock everybody out. A *round* therefore has up to two
+//! *passes* through a host's accounts. The first disables no absent account until the source has recognised somebody, and counts
+//! the accounts that it spares. If it has spared any, `check_host` decides whether the source works. If so, a second pass
+//! disables them.
 //!
 //! There are two ways to disable an account. `DisabledBySource(true)` also revokes its devices. `Suspend` keeps them, and is used
 //! if the source may be mistaken. "The provider" is a source of the kind OpenID Connect.
@@ -120,13 +125,14 @@ impl SourcedAccounts {
     async fn check_host(&self, source: &HostSource) -> Result<(), Fault> {
         let mut pass = Pass::default();
         self.check_all_accounts(source, &mut pass).await?;
+        // A web service has been asked only about the active accounts, so ask it about some others before distrusting it.
         if source.kind == SourceKind::Http && !pass.source_works && pass.deferred_disables > 0 {
             pass.source_works = self.knows_anybody(source).await?;
         }
-        // If the source recognised nobody, all users of a small host may have left. But a wrong LDAP base or filter looks the
-        // same.
         let is_provider = source.oidc().is_some();
-        // A few missing accounts are believed if the source passes its test. A provider is not tested.
+        // If the source has recognised nobody, all users of a small host may have left. But a wrong LDAP base or filter looks the
+        // same. The source is therefore believed only if few accounts are affected and it passes its test. A provider is not
+        // tested.
         let seems_broken = !pass.source_works
             && pass.deferred_disables > 0
             && (pass.deferred_disables >= IMPLAUSIBLE_MISSING_ACCOUNTS
@@ -246,6 +252,7 @@ impl SourcedAccounts {
         }
     }
 
+    /// Asks a source other than a provider about an account. If the account is allowed, this also copies the person's details.
     pub(super) async fn look_up(
         &self,
         source: &HostSource,
@@ -263,6 +270,8 @@ impl SourcedAccounts {
         if answer == Answer::Disabled && person.id.is_none() {
             return Ok(answer);
         }
+        // An account is bound to the id of its person in the source, because a name can be given to somebody else. `claim`
+        // compares the ids, and binds an account that has none yet.
         let is_own = self.claim(id, status, source.kind, &person).await?;
         if is_own && answer == Answer::Allowed {
             self.copy_details(source, account, id, &person).await;
@@ -341,6 +350,7 @@ impl Pass {
     ) -> Vec<StatusUpdate> {
         self.source_works |= matches!(answer, Answer::Allowed | Answer::Disabled);
         match answer {
+            // This assigns the account to this kind of source, and enables it if a source had disabled it.
             Answer::Allowed | Answer::Unexpired => activation_updates(&account.status, kind),
             Answer::CannotTell => Vec::new(),
             _ if account.disabled => Vec::new(),
