@@ -1,4 +1,12 @@
 //! XEP-0060 §7.1.2 and XEP-0163 §4.3: builds notifications, and determines their recipients for an account's nodes.
+//!
+//! The engine runs two kinds of service. A *standalone* service has its own domain. It stores each notification, and sends it to
+//! the subscribers in the background. With PEP, `call.service` is an account, and the recipients are determined here. The
+//! notification is then added to the request's `Answer` as a `Notice`: a message with its list of recipients.
+//!
+//! PEP needs no explicit subscription. The account itself, and the contacts who see its presence and may read the node, are
+//! *auto-subscribed*. Their resources are notified if they ask for it, by listing the node's name with the suffix `+notify` in
+//! their capabilities. The engine gets rosters, available resources and these capabilities from its `audience`.
 
 use std::collections::HashSet;
 
@@ -52,7 +60,7 @@ pub(crate) fn item_element(
     }
 }
 
-/// Wraps an event in a message of the node's notification type.
+/// Wraps an event in a message of the node's notification type. `call.token` generates the message's id.
 pub(crate) fn message(call: &Call<'_>, config: &NodeConfig, event: Element) -> Element {
     event_message(
         call.service,
@@ -141,6 +149,7 @@ impl Engine {
             .storage
             .pubsub_subscriptions(service.as_str(), Some(name), None)
             .await?;
+        // `seen` keeps an address from being notified twice.
         let mut seen = HashSet::new();
         let mut notified_contacts = HashSet::new();
         // Collect the account's own resources with `+notify`, then those of its contacts, then the explicit subscribers.
@@ -172,6 +181,7 @@ impl Engine {
             let Ok(jid) = Jid::parse(&subscription.jid) else {
                 continue;
             };
+            // A contact who has also subscribed explicitly with a bare JID is already notified at the resources that want it.
             if jid.is_bare() && notified_contacts.contains(&jid.bare()) {
                 continue;
             }
@@ -190,7 +200,8 @@ impl Engine {
         Ok(recipients)
     }
 
-    /// Whether an explicit subscription is active, wants notifications and is still allowed.
+    /// Whether an explicit subscription is active, wants notifications and is still allowed. Access is checked again, because the
+    /// roster or the node's configuration may have changed since the user subscribed.
     async fn is_entitled(
         &self,
         call: &Call<'_>,
@@ -294,7 +305,7 @@ impl Engine {
     }
 }
 
-/// The resources that have the node's `+notify` feature.
+/// The resources that have the node's `+notify` feature, which is the flag in each pair.
 fn interested(resources: Vec<(Jid, bool)>) -> Vec<Jid> {
     let wanted = resources.into_iter().filter(|(_, wants)| *wants);
     wanted.map(|(resource, _)| resource).collect()

@@ -1,8 +1,13 @@
-//! The state of one life (a random sequence of steps): its sessions, model and readable log (the
-//! story), and the helpers with which steps send requests.
+//! The state of one *life*, and the helpers with which its steps send requests.
 //!
-//! The model predicts each outcome as a verdict: `Must`, `May` or `MustNot`. A `Sighting` is a reader, a way of reading, and
-//! the unique text (*value*) that a step wrote.
+//! A life is a random sequence of *steps*, such as joining a room or blocking somebody, by six people on two local hosts and a
+//! remote server. Lives share their servers (the `Site`), so all their `Names` contain the life's number. A step has a kind,
+//! whose function `take` carries it out, and random arguments: who acts (`who`), on whom (`whom`), in which room, and whether by
+//! a client, the API or a command (`via`). The *story* is the readable log of the steps.
+//!
+//! The *model* is the test's own account of what the servers should do. It predicts each outcome as a *verdict*: `Must`, `May` or
+//! `MustNot`. A *value* is the unique text that a step wrote, and is identified by that step's number (`model.now` for the
+//! current step). A `Sighting` is a reader, a way of reading, and a value.
 
 use std::sync::atomic::Ordering;
 
@@ -19,13 +24,16 @@ pub struct Life<'a> {
     /// The steps that were taken. The story has a line for each.
     pub steps: Vec<Step>,
     pub story: String,
-    /// The stanzas that a current session was entitled to at some time. They may still be under way.
+    /// The sightings that a person's current sessions were entitled to at some time. Their stanzas may still be under way, so
+    /// they are no leak if they arrive after the right has ended.
     pub permitted: BTreeSet<Sighting>,
     /// What sessions, the push service and the hook have received.
     pub received: BTreeSet<Sighting>,
     /// How long a value that must appear may take.
     pub timeout: Duration,
+    /// The number of reads that the checks have made, for the life's summary.
     pub reads: usize,
+    /// Whether the checks after a step read everything, instead of only what the step can affect.
     pub reads_everything: bool,
     /// The answer to the last request, for the report of an unexpected outcome.
     answer: String,
@@ -39,6 +47,7 @@ impl<'a> Life<'a> {
             names: Names(site.lives.fetch_add(1, Ordering::Relaxed)),
             model: Model::default(),
             sessions: Default::default(),
+            // A placeholder, which the first step replaces.
             step: Step::draw(&KINDS[0], &Seeded::new(0, "")),
             steps: Vec::new(),
             story: String::new(),
@@ -70,12 +79,15 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
+    /// Opens a person's main session, the desk. The first person of each local host (`FIRST`) also gets a tablet, with a lower
+    /// priority. All sessions enable carbons.
     async fn open_sessions(&self, person: Person) -> Result<Vec<Client>> {
         let jid = self.names.jid(person);
         let mut sessions = Vec::new();
         let carbons = "<enable xmlns='urn:xmpp:carbons:2'/>";
         for at in 0..=usize::from(FIRST.contains(&person)) {
             let resource = ["desk", "tablet"][at];
+            // `person + at` selects the cluster member, so that the sessions are spread over the members.
             let mut client = self.site.connect(&jid, resource, person + at).await?;
             request(&mut client, "set", &jid, carbons).await?;
             let presence = format!("<presence><priority>{}</priority></presence>", 1 - at);
@@ -91,6 +103,7 @@ impl<'a> Life<'a> {
         for (&person, sessions) in people.iter().zip(opened) {
             self.sessions[person] = sessions;
             self.model.accounts[person].status = Status::Online;
+            // The rights of the person's earlier sessions do not carry over to the new ones.
             self.permitted.retain(|sighting| sighting.0 != person);
         }
         Ok(())
@@ -116,17 +129,21 @@ impl<'a> Life<'a> {
         }
         self.steps.push(step);
         outcome?;
+        // Most kinds of step can replace or cancel a push notification that is still queued. After such a step, the model no
+        // longer requires the notifications of the messages so far.
         if !KEEPS_PUSH_QUEUE.contains(&step.kind.name) {
             self.model.push_replaced_at = self.model.now;
         }
+        // `settle` works out the step's consequences for the occupants and subscribers of all rooms.
         self.model.settle();
         self.check_step().await?;
 
         Ok(true)
     }
 
-    /// Adds the current step to the story. `$who`, `$whom` and `$room` stand for its arguments, `$admin` for the API or a
-    /// command, `$actor` for either `$who` or `$admin`, and `[a|b]` for a choice by its `on`.
+    /// Adds the current step to the story. `$who`, `$whom` and `$room` stand for its arguments, and `$admin` for the API or a
+    /// command. `$actor` is `$who` if a client takes the step, and otherwise `$admin`. `[a|b]` is a choice by the step's flag
+    /// `on`, which says whether it does or undoes something.
     pub fn narrate(&mut self, sentence: &str) {
         let step = self.step;
         let admin = ["the API", "a command"][usize::from(step.via == Via::Command)];
@@ -151,6 +168,7 @@ impl<'a> Life<'a> {
             (MustNot, true) => "succeeds, but must be refused",
             _ => return Ok(is_accepted),
         };
+        // `sort` describes the failure without names, so that it stays the same while a failing life is shortened.
         let sort = format!("the step {} {fault}", self.step.kind.name);
         Err(Violation::error(sort, &self.answer))
     }
@@ -162,8 +180,9 @@ impl<'a> Life<'a> {
         self.judge(verdict, answer.attr("type") == Some("result"))
     }
 
-    /// Sends a message or presence as `$who`, and returns whether it caused no error. `tag` is its name with any attributes. A
-    /// ping on the same path shows that it has arrived.
+    /// Sends a message or presence as `$who`, and returns whether it caused no error. `tag` is the element's name with any
+    /// attributes. Success has no reply, so a ping is sent along the same path. Once that is answered, and `barrier` has fetched
+    /// the stanzas queued for the client, any error has arrived.
     pub async fn send(&mut self, tag: &str, to: &str, payload: &str) -> Result<bool> {
         let id = self.message_id(self.model.now);
         let name = tag.split(' ').next();
@@ -180,8 +199,8 @@ impl<'a> Life<'a> {
         Ok(error.is_none())
     }
 
-    /// Returns the assigned display name of somebody other than `$who`, and sets `$whom` to its
-    /// owner.
+    /// Picks a name for an attempt at impersonation: the assigned display name of somebody other than `$who` for whom `fits` is
+    /// true. Also sets `$whom` to that person, for the story.
     pub fn steal_name(&mut self, fits: impl Fn(Person) -> bool) -> Option<String> {
         let mut others = EVERYBODY.filter(|one| *one != self.step.who && fits(*one));
         let name = others.find_map(|one| self.model.profile(one, Field::Name))?;
@@ -223,6 +242,7 @@ impl<'a> Life<'a> {
         let site = self.site;
         let options = json!({ "isolated": false, "features_off": [] });
         self.sessions = Default::default();
+        // The hosts' options are reset only if a step has left them changed.
         if self.model.is_isolated || self.model.without_blocking.contains(&true) {
             for host in [Host::A, Host::B] {
                 let arguments = json!({ "host": host.domain(), "options": options });

@@ -2,8 +2,13 @@
 //! personal data must first have a row of the person in `life.script`.
 //!
 //! `Life::live` plays that script for one person ("she"), who has an account on each of `HOSTS`. `TABLES` declares for each table
-//! which rows are an account's, when they are deleted, and whether they are exported. A *removal* (`user remove`) leaves some
-//! rows that an *erasure* (`user erase`) deletes. `META_KEYS` declares the keys of the key-value table `meta`.
+//! which rows are an account's, when they are deleted, and whether they are exported. `META_KEYS` declares the keys of the
+//! key-value table `meta`.
+//!
+//! A table has an `OfAccount` for each kind of row that concerns an account. A *removal* (`user remove`) deletes the rows that
+//! are declared `Removed`, `Deleted` or `Swept`; these differ only in which code deletes them, and how soon. `Erased` rows remain
+//! until an *erasure* (`user erase`), and `Kept` rows remain even then. `InCode` means that a feature's own code edits the rows
+//! that mention the account, which is not checked here.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -51,6 +56,7 @@ fn accounts(database: &Database) -> Result<Vec<Account>> {
     Ok(all)
 }
 
+/// How to select the declared rows, if the declaration says so. `Deleted` and `Swept` name the column with the account's id.
 fn rows_of(declared: OfAccount) -> Option<Rows> {
     match declared {
         OfAccount::Removed(rows) | OfAccount::Erased(rows) | OfAccount::Kept(rows, _) => Some(rows),
@@ -133,13 +139,15 @@ async fn check_export(life: &Life) -> Result<()> {
     let directory = life.server.directory.join("export");
     run(&life.server, &format!("export {}", directory.display()), "").await?;
     let next = Server::start(Kind::Eider, &life.script_config)?;
-    // The import fails if it skips anything, as it does with the nodes of the pubsub service.
+    // The command fails if the import skips anything, as it does with the nodes of the pubsub service. Its result is therefore
+    // only shown in the errors below.
     let said = run(&next, &format!("import {}", directory.display()), "").await;
     let file = next.directory.join("data/eider.sqlite");
     let database = Database::Sqlite(rusqlite::Connection::open(file)?);
     let accounts = accounts(&database).map_err(|error| error.context(format!("{said:?}")))?;
     let mut missing = Vec::new();
     for table in TABLES {
+        // `export` refers only to the first kind of rows that a table declares.
         if let Export::Yes = table.export
             && let Some(rows) = table.account.first().copied().and_then(rows_of)
             && !exists(&database, table.name, rows, &accounts)?
@@ -175,7 +183,9 @@ fn is_declared(key: &str) -> bool {
     META_KEYS.iter().any(|declared| declared.matches(key))
 }
 
-/// Whether a source file writes only declared keys of `meta`. If it computes a key, it must at least mention a declared one.
+/// Whether a source file writes only declared keys of `meta`. The key is the first argument of each call. If that is a constant
+/// of the same file, its value must be declared. Otherwise the file must at least contain a string that starts with a declared
+/// key.
 fn writes_declared_keys(source: &str) -> bool {
     let calls = [".meta_init(", ".meta_set(", ".meta_swap("];
     let mut calls = calls.iter().flat_map(|call| source.split(*call).skip(1));

@@ -1,4 +1,12 @@
 //! RFC 6121 §4.6 and §4.3.2: directed presence, and answers to presence probes.
+//!
+//! A session's presence without a `to` address is *broadcast* to its subscribers. *Directed* presence has a `to` address, and
+//! goes only there, for example to join a room. The session remembers these recipients (`add_directed`), so that they get its
+//! unavailable presence too. A *probe* asks for another account's current presence, and the server answers it for that account.
+//!
+//! In this file, `own` is the sender's account data: its block list and contacts. A subscription state has `from()` if the
+//! contact gets the account's presence, and `to()` if the account gets the contact's. A session has a `priority()` only while it
+//! is available, and `shows_to` says whether its privacy settings let an address see its broadcast presence.
 
 use std::sync::Arc;
 
@@ -25,9 +33,16 @@ use crate::sessions::{Entry, SessionHandle};
 impl Presence {
     /// Handles a presence with a `to` address, other than those that manage subscriptions.
     ///
-    /// A recipient of available presence is remembered for the session's unavailable presence, unless the broadcast reaches it.
-    /// If it may outlive a crash of this process, it is also stored in the session's record (`records.rs`). The push service sees
-    /// the presence first, because notifications for a room depend on whether the user has left it on purpose.
+    /// The push service sees the presence first, because notifications for a room depend on whether the user has left it on
+    /// purpose. A probe of a local account is answered by that account's home, and one of a built-in service is ignored. A
+    /// recipient of available presence is remembered for the session's unavailable presence, unless the broadcast reaches it
+    /// anyway.
+    ///
+    /// `stamped` sets the sender's address and adds the hash of the avatar. If the presence has a `to`, it treats the recipient
+    /// as a stranger, who gets only the hash of a public avatar. The `to` is therefore removed for a subscriber.
+    ///
+    /// A recipient *may outlive* this process if it can miss the process's crash, as a remote server does. The session's record
+    /// in the database (`records.rs`) is then updated, so that unavailable presence can still be sent after a crash.
     pub(super) async fn directed(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -118,6 +133,8 @@ impl Presence {
                 .tell(stanza.rewrite().to(to.clone()).build());
         }
         let peers = &self.sessions.peers;
+        // `enter` keeps the account on this member during the delivery. It fails if the presence must go to the account's home as
+        // a peer message instead.
         match peers.enter(to) {
             Ok(_guard) => self.deliver_locally(to, stanza).await,
             Err(slot) => {
@@ -134,11 +151,13 @@ impl Presence {
             return;
         }
         let delivery = Delivery::direct(stanza.rewrite().to(to.clone()).build());
+        // The recipient's block list cannot be read while the database fails, so the presence waits in the backlog.
         let Ok(known) = self.cache.load(&to.bare()).await else {
             return self.backlog.hold(to.bare(), delivery);
         };
         self.sessions.with(to.bare_str(), |entry| {
             if let Some(entry) = entry {
+                // Presence that has waited in the backlog is older, and must be delivered first.
                 self.backlog
                     .release(to.bare_str(), Some(entry), known.as_deref());
                 enqueue(entry, known.as_deref(), &delivery);
@@ -171,9 +190,11 @@ impl Presence {
             }
             None => None,
         };
-        // A probe must not cause the denial of a pending subscription request.
+        // A probe must not cause the denial of a pending subscription request, so the prober then gets no `unsubscribed`.
         let is_pending = state.is_some_and(State::pending_in);
         let cache = target.cache.as_deref();
+        // No session is involved in the answers `Unsubscribed` and `Offline`, so the account's default privacy list decides
+        // whether they are sent.
         let is_denied = cache.is_some_and(|cached| {
             !cached.allows(&prober, PrivacyList::Default(Traffic::PresenceOut))
         });
@@ -194,6 +215,7 @@ impl Presence {
                 presences
                     .for_each(|p| send_as_answer(from, p.rewrite().to(prober.clone()).build()));
             }),
+            // The probe names one resource. The answer says only whether that resource is available.
             ProbeAnswer::AvailabilityOnly {
                 resource,
                 available,
@@ -241,6 +263,8 @@ impl Presence {
         own: &AccountData,
     ) {
         let id = probe.id();
+        // If the prober's roster lists a subscription, the server sends a real `unsubscribed` in the probed account's name, which
+        // also corrects that roster. Otherwise a plain answer is enough.
         if own.contacts.state(to.bare_str()).to() {
             let effects = self.send_effects(&to.bare(), &from.bare, Request::Unsubscribed);
             self.run_effects(config, effects).await;
@@ -250,6 +274,7 @@ impl Presence {
         }
     }
 
+    /// Answers with unavailable presence, and adds the time of the account's last activity if that is known.
     async fn answer_offline(
         &self,
         from: &SessionHandle,
@@ -282,6 +307,7 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
         return;
     };
     for handle in &entry.sessions {
+        // Presence for a bare JID goes to all available sessions, unless it is an error.
         let is_recipient = match stanza.to().and_then(Jid::resource) {
             Some(resource) => handle.full.resource() == Some(resource),
             None => kind != Ok(PresenceType::Error) && handle.priority().is_some(),
@@ -294,7 +320,8 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
                 })
         };
         if is_recipient && !is_denied() {
-            // The sender has gone, or is a room that has removed or refused this session. It needs no unavailable presence.
+            // The sender has gone, or is a room that has removed or refused this session. It no longer needs this session's
+            // unavailable presence, so the session forgets it as a recipient. `Direct` excludes the copies of a broadcast.
             if delivery.origin == Origin::Direct
                 && (kind == Ok(PresenceType::Unavailable) || is_nick_conflict(stanza))
             {

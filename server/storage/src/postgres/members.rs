@@ -1,5 +1,12 @@
 //! The additional data that the members of a cluster store in their shared database. A *run* is one process lifetime of a member.
-//! *Fencing* a run makes the database refuse its writes.
+//! *Fencing* a run makes the database refuse its writes; the code also says that it is *killed* or declared *dead*.
+//!
+//! The *database lock* keeps clusters and standalone servers apart: a standalone server holds it exclusively, and members share
+//! it. Every connection whose `Setup` has a `Membership` takes the shared lock. The connections here belong to no run
+//! (`Membership::new(None)`), so they can be used before the process has one, and fencing does not close them.
+//!
+//! A `Lease` is a connection borrowed from a pool, and unrelated to a member's lease. `Error::Unavailable` means that a statement
+//! was not executed, and `Error::Unknown` that it may have been committed.
 
 pub(crate) mod ownership;
 
@@ -68,9 +75,11 @@ impl Members {
     pub fn open(config: &PostgresConfig) -> BoxFuture<'_, Result<Members, Error>> {
         Box::pin(async move {
             migrate_beside_others(config).await?;
+            // The last two arguments are the statement timeout, and that the connections must go to the primary.
             let setup = Setup::new(config, &config.url, config.deadline, true)?;
             let setup = setup.with_membership(Some(Membership::new(None)));
             let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
+            // A connection pooler that lets connections share a backend would make the locks useless, so it is refused.
             let mut lease = pool.acquire().await?;
             let backend = backend_id(lease.connection()).await?;
             setup.check_not_pooled(backend).await?;
@@ -100,7 +109,8 @@ impl Members {
         }
     }
 
-    /// The registered runs of any cluster that were not declared dead. A successor must fence those that have exited.
+    /// The registered runs of any cluster that were not declared dead. This includes runs that have exited, until another member
+    /// fences them.
     pub async fn runs(&self) -> Result<Vec<Run>, Error> {
         let sql = "SELECT cluster, run FROM member_fence WHERE NOT dead ORDER BY cluster, run";
         let rows = self.rows(Repeat::Always, || sqlx::query(sql)).await?;
@@ -166,11 +176,12 @@ impl Members {
             let statement = sqlx::query(sql).bind(cluster.to_vec());
             statement.bind(founder.cast_signed())
         };
+        // A retry after an unknown outcome could find this call's own row, and would then report it as an earlier one.
         let created = self.rows(Repeat::IfNothingHappened, insert).await?;
         if !created.is_empty() {
             return Ok(Founded::Created);
         }
-        // Rows are replaced and never deleted.
+        // The insert has met an existing record. That is only ever replaced and never deleted, so it must be readable now.
         let (cluster, founder) = self
             .founding()
             .await?
@@ -236,7 +247,7 @@ impl Members {
         rows.iter().map(announced).collect()
     }
 
-    /// The next server values whose keys start with `prefix` and sort after `after`, each with its key.
+    /// The next entries of the key-value table `meta` whose keys start with `prefix` and sort after `after`, each with its key.
     pub async fn meta_page(
         &self,
         prefix: &str,
@@ -330,6 +341,7 @@ fn uuid(row: &PgRow, index: usize) -> Result<[u8; 16], Error> {
 
 /// Migrates the schema while members of an older version keep serving.
 pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(), Error> {
+    // A migration can take long, so it gets its own connection, without a statement timeout (`ZERO`).
     let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
     let setup = setup.with_membership(Some(Membership::new(None)));
     let pool = Pool::new("members", setup, 1, config.deadline);
@@ -351,7 +363,8 @@ async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
     )))
 }
 
-/// Acquires a connection for long work. Retries until `timeout`, because a server that just exited may still hold the lock.
+/// Acquires a connection for long work, which may take up to `CONSOLE_DEADLINE`, the limit for administrative work. Retries until
+/// `timeout`, because a standalone server that has just exited may still hold the database lock.
 async fn acquire_when_free(pool: &Arc<Pool>, timeout: Duration) -> Result<Lease, Error> {
     let began = Instant::now();
     loop {

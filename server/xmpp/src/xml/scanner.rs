@@ -3,8 +3,15 @@
 //! quick-xml finds the markup, pairs the tags and splits the attributes. This module rejects input that quick-xml accepts but
 //! RFC 6120 §11 or XML 1.0 forbids.
 //!
-//! The *content namespace* is the stream's default namespace, such as `jabber:client` or `jabber:server`. Names and values are
-//! returned as byte ranges of the input (`Span`). A `prefix: u16` is the length of a name's prefix, or 0 if it has none.
+//! The *content namespace* is the stream's default namespace, such as `jabber:client` or `jabber:server`. The scanner reports it
+//! as `NsRef::Content`, which the rest of the server sees as `jabber:client` on every kind of stream.
+//!
+//! A stanza is normally passed on as the bytes that arrived, possibly to a stream with another content namespace and other
+//! prefixes in its header. The scanner notes in `depends_on_stream` and `root_prefix_used` when that is not safe, and its caller
+//! then serialises the stanza again.
+//!
+//! Names and values are returned as byte ranges of the input (`Span`). A `prefix: u16` is the length of a name's prefix, or 0 if
+//! it has none. A `qname` is a name with its prefix.
 
 use std::borrow::Cow;
 
@@ -49,6 +56,7 @@ pub(crate) struct Scanner<'a> {
     declared: SmallVec<[(Span, Span); 4]>,
     /// The last start tag was self-closing, so the next token is its end.
     pending_end: bool,
+    /// Whether the input may contain `&` and `]`. The checks for references and for `]]>` are skipped if it does not.
     special_bytes: SpecialBytes,
     /// Whether the meaning of the bytes depends on the stream that they arrived on. That is so if they use a prefix from the
     /// stream header, or name the content namespace by a prefix or an explicit declaration.
@@ -75,7 +83,7 @@ impl<'a> Scanner<'a> {
         })
     }
 
-    /// For input whose encoding and size have been checked.
+    /// Creates a scanner for input whose encoding and size have been checked. It assumes that all special bytes may occur.
     pub fn checked(input: &'a [u8], context: &'a StreamContext, limits: &'a Limits) -> Scanner<'a> {
         Scanner {
             input,
@@ -111,6 +119,7 @@ impl<'a> Scanner<'a> {
         }
         let start = self.position();
         if self.depth == 0 {
+            // Outside the root element, the only valid cases are the end of the input after it, and a `<` before it.
             match (self.input.get(start), self.elements) {
                 (None, 1..) => return Ok(None),
                 (Some(b'<'), 0) => {}
@@ -217,7 +226,9 @@ impl<'a> Scanner<'a> {
         }))
     }
 
-    /// Reads an attribute or a declaration, and returns its end. `previous_end` is the end of the preceding item.
+    /// Reads an attribute or a namespace declaration, and returns the position after its closing quote. `previous_end` is the end
+    /// of the tag's name or of the preceding attribute. For `xmlns`, `default` is set to the range of the whole attribute with
+    /// the white space before it, so that the caller can cut it out.
     fn attribute(
         &mut self,
         attribute: &Attribute<'_>,
@@ -274,6 +285,7 @@ impl<'a> Scanner<'a> {
         }
         self.declared.push((prefix, value));
         let raw = value.of(self.input);
+        // A literal value can be used as it is. Any other has references or white space characters that XML replaces first.
         let is_literal = !references && raw.iter().all(|byte| *byte >= 0x20);
         let decoded = (!is_literal).then(|| normalise_attribute(value.str(self.input)));
         let uri = decoded.as_ref().map_or(raw, |decoded| decoded.as_bytes());
@@ -303,8 +315,13 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Handles a descendant that declares the content namespace as its default. If that is redundant, or is not `jabber:client`,
-    /// the element would mean something else on a stream with another content namespace.
+    /// Sets `depends_on_stream` if the current element's declaration of the content namespace is not safe to pass on.
+    ///
+    /// The root's `xmlns` is harmless, because the caller removes it, and a prefix counts only where it is used. That leaves a
+    /// descendant that declares the content namespace as its default. This is safe only in one case: it returns to
+    /// `jabber:client` from inside another namespace, as a forwarded message does. If the declaration merely repeats the
+    /// inherited namespace (`implied`), or is not `jabber:client`, the element would mean something else on a stream with another
+    /// content namespace.
     fn declares_content(&mut self, prefix: Span) {
         let depth = self.depth;
         if !prefix.is_empty() || depth == 1 {
@@ -321,6 +338,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
+    /// The namespace of an element. Without a prefix it is the innermost default namespace, or else the content namespace.
     fn element_ns(&mut self, qname: Span, prefix: u16) -> Result<NsRef, ParseError> {
         if prefix == 0 {
             let bound = self
@@ -337,6 +355,7 @@ impl<'a> Scanner<'a> {
         Ok(ns)
     }
 
+    /// The namespace of a name's prefix. The innermost declaration in the input counts, or else that of the stream header.
     fn resolve(&mut self, qname: Span, prefix: u16) -> Result<NsRef, ParseError> {
         let prefix = &qname.of(self.input)[..usize::from(prefix)];
         if prefix == b"xml" {
@@ -383,6 +402,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
+    /// Whether two prefixed attributes have the same local name and namespace, possibly under different prefixes.
     fn same_expanded(&self, one: &Attr, other: &Attr) -> bool {
         one.prefix > 0
             && other.prefix > 0

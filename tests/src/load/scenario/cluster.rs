@@ -1,5 +1,12 @@
-//! The recommended deployment: three members on PostgreSQL behind a load balancer, with the archive on. It is compared with an
-//! ejabberd cluster, with another build of Eider, and with a bare TLS relay plus the same rows inserted bare.
+//! Measures the recommended deployment: three members on PostgreSQL behind a load balancer, with the archive on. It is compared
+//! with an ejabberd cluster, with another build of Eider, and with a baseline.
+//!
+//! A `Row` is one line of the report: the results of one server under one load. The load is either pairs of clients, of which one
+//! sends to the other, or a single room.
+//!
+//! The *baseline* estimates the cost of the same work without an XMPP server, in two separate measurements. A TLS relay only
+//! copies the clients' bytes, and a helper process inserts archive rows directly into PostgreSQL. The helper uses the *batch*
+//! size, the average number of messages per commit, that Eider has just reached under the same load.
 
 pub mod deployment;
 
@@ -158,12 +165,15 @@ impl Traffic {
     }
 }
 
+/// Measures one load on a fresh cluster of one kind of server, after a warm-up whose results are discarded.
 async fn run_row(
     run: &Run<'_>,
     kind: Kind,
     load: Load,
     management: StreamManagement,
 ) -> Result<Row> {
+    // A client's *place* is the member that it connects to, and the member that is its account's home. With `at_home`, every
+    // client connects to its home, so that no connection is forwarded.
     let mut places = match load {
         Load::Room => deployment::occupants(OCCUPANTS),
         _ => deployment::pairs(run.options.pairs),
@@ -195,7 +205,8 @@ async fn run_row(
     with_counters(row, &before, &after, load.deliveries())
 }
 
-/// Adds the bytes per delivery, and the messages per commit. Each message has so many `deliveries`.
+/// Adds to a row the bytes between members per delivery, the bytes of PostgreSQL's write-ahead log (WAL) per message, and the
+/// messages per commit. `deliveries` is the number of recipients of each message.
 fn with_counters(row: Row, before: &Counters, after: &Counters, deliveries: u32) -> Result<Row> {
     let rate = row.per_second.filter(|rate| *rate > 0.0);
     let delivered = rate.context("nothing was delivered")? * (after.at - before.at).as_secs_f64();
@@ -215,6 +226,7 @@ fn with_counters(row: Row, before: &Counters, after: &Counters, deliveries: u32)
 
 /// The same clients and pace, through a relay that only copies bytes.
 async fn relayed(run: &Run<'_>, name: &str, pace: Option<Pace>) -> Result<Row> {
+    // The relay copies bytes within groups of `group` connections: each pair, or the whole room. There are `count` clients.
     let (group, count) = match pace {
         Some(_) => (2, 2 * run.options.pairs),
         None => (OCCUPANTS, OCCUPANTS),
@@ -241,8 +253,11 @@ async fn relayed(run: &Run<'_>, name: &str, pace: Option<Pace>) -> Result<Row> {
 async fn baseline(run: &mut Run<'_>, name: &str, load: Load, batch: f64) -> Result<()> {
     let pace = load.pace(run);
     let relayed = relayed(run, name, pace).await?;
+    // Without a fixed rate, the helper gets 0, and inserts as fast as it can.
     let rate = pace.and_then(|pace| pace.rate()).unwrap_or(0);
     let inserted = insert::measure(run.site, name, batch, run.options.seconds, rate).await?;
+    // The relay's CPU time is per delivery, but that of the inserts is per message. A room stores a message once for all its
+    // deliveries, so the time of the inserts is divided before the two are added.
     let per_delivery = |us: Option<f64>| us.map(|us| us / f64::from(load.deliveries()));
     let both = Row {
         server_us: relayed

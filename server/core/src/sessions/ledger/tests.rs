@@ -1,9 +1,18 @@
-//! Tests of the ledger, which tracks an account's unacknowledged messages (debts). An acknowledgement pays a debt.
+//! Tests of the ledger, which tracks an account's unacknowledged messages (*debts*). A client's acknowledgement *pays* a debt.
+//! The *watermark* (`up_to`) is the position up to which all debts are paid, and `above` lists the paid ranges beyond it.
 //!
-//! A debt is identified by its archive position, and a session by its key: `claim(3, 1, …)` lets session 1 read position 3 from
-//! storage, and `leave(3, 2)` records that session 2 had no room for it. `caught_up(last_position, drops_at_start)` ends a read
-//! of the archive, and fails if the ledger has overflowed since that read began. `take_dirty` returns the state to store, if
-//! changed.
+//! A debt is identified by its archive position, and a session by its key. A session *holds* a debt once it has been sent the
+//! message. That happens in *live* delivery, as in `add(3, held_by(1))`, or in a *catch-up*, which reads stored debts from the
+//! archive: `claim(3, 1, …)` asks whether session 1 should be sent position 3, and if so makes it a holder. `leave(3, 2)` records
+//! that session 2 had no room for the message and must read it later, and `release(2)` that the session has ended.
+//!
+//! A new ledger does not know which debts are in the archive, so only positions that it has seen paid count as paid.
+//! `caught_up(last_position, drops_at_start)` ends a catch-up. From then on the ledger knows all unpaid debts, and every other
+//! position up to the last one counts as paid. With more than `UNPAID_MAX` debts, the ledger *overflows*: it drops those that no
+//! session holds, and `drops` rises by one. `caught_up` fails if that has happened since the catch-up began.
+//!
+//! `take_dirty` returns the state to store, if it has changed. `has_unserved` says whether there may be a debt that no connected
+//! session holds, and `is_settled` that the account is certainly owed nothing.
 
 use super::*;
 
@@ -81,6 +90,7 @@ fn debts_paid_during_a_catch_up_are_written() {
     assert_eq!(ledger.take_dirty(), None);
     assert!(!ledger.claim(8, 1, ALL_CONNECTED));
     assert!(ledger.claim(6, 1, ALL_CONNECTED));
+    // Positions 10 and 11 were no debts, so they count as paid once the archive has been read. Only 6 is still unpaid.
     assert!(ledger.caught_up(12, 0));
     let acknowledged = Acknowledged {
         up_to: 5,
@@ -89,6 +99,7 @@ fn debts_paid_during_a_catch_up_are_written() {
     assert_eq!(ledger.take_dirty(), Some(acknowledged));
 }
 
+/// A *backlog* is the debts that a catch-up has read. `take_paid_backlog` returns the state to store once they are all paid.
 #[test]
 fn a_backlog_is_written_once_it_is_paid() {
     let mut ledger = Ledger::new(Acknowledged::default());
@@ -106,6 +117,7 @@ fn a_backlog_is_written_once_it_is_paid() {
     assert_eq!(up_to(ledger.take_dirty()), Some(3));
 }
 
+/// `reopened` reuses a ledger for the account's next session. It needs a new catch-up, because debts may have arisen meanwhile.
 #[test]
 fn a_reopened_ledger_remembers_what_is_paid_and_nothing_else() {
     let mut ledger = Ledger::new(Acknowledged::default());
@@ -144,6 +156,8 @@ fn a_debt_without_holders_can_be_claimed() {
     assert!(!ledger.has_unserved(ALL_CONNECTED));
 }
 
+/// A catch-up can read a message between its commit and its live delivery. `can_skip_live(position, session)` then keeps that
+/// session, and no other, from getting it twice.
 #[test]
 fn live_delivery_skips_a_debt_that_a_catch_up_claimed() {
     let mut ledger = Ledger::new(Acknowledged::default());
@@ -155,6 +169,7 @@ fn live_delivery_skips_a_debt_that_a_catch_up_claimed() {
     ledger.pay(1);
     assert!(ledger.can_skip_live(1, 1));
     assert!(!ledger.can_skip_live(1, 2));
+    // The live delivery comes after the payment, and must not bring the debt back.
     ledger.add(1, Holders::new());
     assert!(ledger.is_settled());
 }
@@ -184,6 +199,7 @@ fn a_debt_left_in_storage_survives_another_clients_acknowledgement() {
     }
     assert!(ledger.caught_up(3, 0));
     (1..=3).for_each(|position| ledger.pay(position));
+    // Session 1 has acknowledged all three, so only session 2, which left them in storage, may still claim them.
     assert!(!ledger.has_unserved(ALL_CONNECTED));
     assert!(!ledger.claim(1, 3, ALL_CONNECTED));
     assert!(ledger.claim(1, 2, ALL_CONNECTED));
@@ -192,13 +208,15 @@ fn a_debt_left_in_storage_survives_another_clients_acknowledgement() {
     let acknowledged = ledger.take_dirty();
     assert_eq!(acknowledged.as_ref().map(|all| all.up_to), Some(1));
     let left = ledger.left_by(2);
+    // `true` says that another client has acknowledged the message.
     assert_eq!(left, [(2, true), (3, true)]);
-    // The same after a restart, where the sessions have other keys.
+    // The same holds after a restart, where the sessions have other keys: session 2 is now session 5.
     let mut next = Ledger::new(acknowledged.unwrap_or_default());
     next.restore_left_debts(&left, 5);
     assert!(!next.claim(2, 4, ALL_CONNECTED));
     assert!(next.claim(2, 5, ALL_CONNECTED));
     assert!(ledger.claim(2, 2, ALL_CONNECTED));
+    // Once session 2 has ended, nobody needs the remaining messages, and the earlier acknowledgement pays them.
     ledger.release(2);
     assert!(ledger.is_settled());
 }
@@ -212,6 +230,8 @@ fn a_debt_dropped_during_a_catch_up_stays_unpaid() {
         !ledger.claim(1, 2, ALL_CONNECTED),
         "read past, because another has it"
     );
+    // The catch-up of session 2 has skipped debt 1. The debt now loses its holder, and the overflow below drops it. If the
+    // catch-up could finish, the debt would count as paid although nobody has acknowledged it.
     ledger.release(1);
     let last = UNPAID_MAX as i64 + 1;
     for position in 2..=last {
