@@ -1,4 +1,15 @@
-//! Computes the next membership change as a pure function of the leader's view. The rules, in order:
+//! Computes the next membership change as a pure function of the leader's view (`view.rs`).
+//!
+//! The Raft *membership* consists of *voters*, and of *learners*, which receive the log but do not vote. Raft changes the voters
+//! through a *joint configuration*, in which both the old and the new set need a majority. Independently of the membership, each
+//! member is *registered* in the replicated state. There, its process is *live* until it is declared dead.
+//!
+//! The leader also observes each member itself. A member is *answering* if it has responded recently, and *steady* for as long as
+//! it has been both answering and caught up. `View::is_alive` means that it is the leader, or is answering and not barred. A
+//! member is *stopping* if it has announced a planned stop. It is *departing* if it is removed or due for removal: on request,
+//! because it is barred, or because it has been dead for too long. `View::must_not_vote` means stopping or departing.
+//!
+//! The rules, in order:
 //!
 //! 1. Complete a joint configuration, or wait for an uncommitted membership. Then permanently remove any barred member (one whose
 //!    disk lost acknowledged data).
@@ -19,7 +30,8 @@ use crate::ids::MemberId;
 #[cfg(test)]
 mod tests;
 
-/// The numbers of responding members at which the cluster grows to five voters, and below which it returns to three.
+/// The numbers of responding members at which the cluster grows to five voters, and below which it returns to three. The gap
+/// between them keeps a member that comes and goes from changing the number of voters each time.
 const MIN_MEMBERS_FOR_FIVE: usize = 8;
 pub(super) const MIN_MEMBERS_TO_KEEP_FIVE: usize = 6;
 
@@ -35,7 +47,7 @@ pub(crate) enum Step {
     RemoveLearner(MemberId),
     /// Writes a tombstone for a member that is barred or outside the Raft membership.
     Remove(MemberId),
-    /// Raises the cluster's format.
+    /// Raises the version of the data format that the cluster uses.
     Format(u16),
 }
 
@@ -108,11 +120,14 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
     if let Next::Do(..) = voters {
         return voters;
     }
+    // Even if the voters have to wait, the steps of rules 3 and 4 can go ahead.
     let others = [removal_step(view, rules), join_step(view, rules)];
     let others = others.into_iter().flatten().next();
     if let Some((step, reason)) = others.or_else(|| format_step(view)) {
         return Next::Do(step, reason);
     }
+    // No step is possible. If the voters need no change, a departing member may still be waiting for its tombstone: `runs_to_end`
+    // lists those that have left the membership but are still live.
     match (voters, view.runs_to_end(rules).next()) {
         (Next::Idle, Some(_)) => Next::Waits("the process of a removed member must stop first"),
         (voters, _) => voters,
@@ -124,13 +139,15 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
 enum Fitness {
     /// A voter that has responded recently, or a learner that is ready to vote.
     Fit,
-    /// A voter that responds, but is stopping or being removed.
+    /// A voter that is not lost, but is stopping or departing.
     Leaves,
+    /// A voter that has not responded for `Rules::replace_after`.
     Lost,
     /// Permanently removed or barred.
     Removed,
 }
 
+/// Rates a voter or a ready learner. All other members get `None`, because they cannot be chosen as voters.
 fn fitness(view: &View, rules: &Rules, id: MemberId) -> Option<Fitness> {
     let seen = view.members.get(&id)?;
     if !view.is_voter(id) {
@@ -144,7 +161,7 @@ fn fitness(view: &View, rules: &Rules, id: MemberId) -> Option<Fitness> {
     })
 }
 
-/// Whether a learner may become a voter once it has been steady (responding and caught up) for long enough.
+/// Whether a learner meets all conditions for becoming a voter, except that of having been steady for long enough.
 pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
     let Some(seen) = view.members.get(&id) else {
         return false;
@@ -156,7 +173,8 @@ pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
         && !view.must_not_vote(id, rules)
 }
 
-/// A learner that may vote and has been steady for long enough. A stopping voter cannot wait, so then it need only be caught up.
+/// Whether a learner can become a voter now: it may vote, and has been steady for `Rules::promote_after`. A stopping voter cannot
+/// wait that long for its replacement, so while there is one, the learner only needs to be caught up.
 fn is_ready(view: &View, rules: &Rules, id: MemberId) -> bool {
     let is_urgent = has_stopping_voter(view);
     let steady = |seen: &ObservedMember| {
@@ -178,15 +196,19 @@ fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
     let voters = view.current_voters();
     let is_fit = |id: &&MemberId| fitness(view, rules, **id) == Some(Fitness::Fit);
     let fit_count = view.members.keys().filter(is_fit).count();
+    // A voter stays fit for a while after it has stopped responding. Only the fit members that respond now justify more voters.
     let answering = |id: &&MemberId| is_fit(id) && view.is_alive(**id);
     let answering = view.members.keys().filter(answering).count();
-    // Learners that will be ready soon, including those that a new leader has not observed for long enough.
+    // Learners that will be ready soon, including those that a new leader has not observed for long enough. Counting them keeps
+    // the cluster from shrinking to three voters just before a replacement is ready.
     let is_ready_soon =
         |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
     let ready_soon_count = view.learners.iter().filter(is_ready_soon).count();
-    // A voter that is only stopping counts as leaving if at least three fit members remain.
+    // A voter that is stopping but not departing counts as leaving only if enough fit members remain for three voters.
     let is_leaving = voters.iter().any(|id| view.is_departing(*id, rules))
         || (fit_count >= 3 && has_stopping_voter(view));
+    // `present` counts the members that have been steady for the given time and are neither stopping nor departing. `small_for`
+    // is how long fewer than `MIN_MEMBERS_TO_KEEP_FIVE` members have responded.
     match voters.len() {
         0..=2 if answering >= 3 => (3, "three members are eligible to vote"),
         2 => (1, "the vote is being transferred"),
@@ -201,13 +223,15 @@ fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
         5.. if is_leaving && fit_count + ready_soon_count < 5 => {
             (3, "a voter is leaving and no member can replace it")
         }
+        // The number stays. This reason is shown only if `pick` then chooses different members.
         current if current <= 5 => (current, "a voter is replaced"),
         _ => (5, "at most five voters are needed"),
     }
 }
 
-/// Picks the best `size` of the voters and ready learners, always including `required`. Ranks by [`Fitness`], then prefers
-/// the leader, the least represented zone, and existing voters.
+/// Picks the best `size` of the voters and ready learners, always including `required`. Ranks by [`Fitness`], then prefers the
+/// leader, the least represented zone, and existing voters. It picks one at a time, because each pick changes which zone is least
+/// represented. Unfit voters are picked too if there are not enough fit members.
 fn pick(view: &View, rules: &Rules, size: usize, required: Option<MemberId>) -> BTreeSet<MemberId> {
     let rated = |id: &MemberId| fitness(view, rules, *id).map(|fitness| (*id, fitness));
     let mut rated: Vec<_> = view.members.keys().filter_map(rated).collect();
@@ -262,6 +286,7 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
             None => Next::Idle,
         };
     }
+    // If the number stays and all voters are fit, only the zones can have caused the change.
     if next.len() == current.len() && !current.iter().any(|id| is_unfit(&id)) {
         reason = "voters are spread over more zones";
     }
@@ -272,6 +297,8 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
         2 => view.alive(current) == 2,
         voters => alive >= majority(voters),
     };
+    // The new voters must also be able to form a majority among themselves. Their number can be even if there were too few
+    // candidates.
     if next.len().is_multiple_of(2) || !keeps_majority || alive < majority(next.len()) {
         return Next::Waits("changing the voters would leave too few that respond");
     }
@@ -283,8 +310,8 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
     }
 }
 
-/// Permanently removes a barred member, even without a replacement, because the next leader would not know of the bar. The member's
-/// process must be declared dead first, because others then take over what it owns.
+/// Permanently removes a barred member, even without a replacement. Only this leader knows that the member is barred, so the next
+/// leader would trust it again. The member's process must be declared dead first, because others then take over what it owns.
 fn barred_step(view: &View) -> Option<(Step, &'static str)> {
     let barred = |(_, seen): &(&MemberId, &ObservedMember)| {
         seen.barred && !seen.removed && seen.live != Some(true)
@@ -317,6 +344,7 @@ fn removal_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     None
 }
 
+/// Rule 3: adds a registered member as a learner, if it is live and connected, and its version supports the cluster's format.
 fn join_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let joins = |id: &&MemberId| {
         let seen = &view.members[*id];
@@ -327,6 +355,7 @@ fn join_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     Some((Step::AddLearner(*id), "it has registered"))
 }
 
+/// Rule 4: raises the format to `common`, the highest that all registered members support.
 fn format_step(view: &View) -> Option<(Step, &'static str)> {
     let (current, common) = view.formats;
     let raise = (Step::Format(common), "every member supports it");

@@ -1,8 +1,8 @@
-//! The log with its jobs on threads of their own.
+//! Tests the log with its *jobs*, which write and prepare files in the background, running on real threads.
 //!
-//! Its *jobs* write and prepare files in the background. The log is stored in files called *segments*. A *frame* is one
-//! checksummed write to a segment. The helpers take `id(term, index)` and `entry(term, index, bytes)`, and `small()`
-//! has 8 KiB segments.
+//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment, and can hold several entries.
+//! The helpers take `id(term, index)` and `entry(term, index, bytes)`. The settings `small()` have 8 KiB segments and hardly any
+//! cache, so that the tests span many files and most reads go to the disk.
 
 use crate::support::{disk, entry, id, outcome, small};
 use raft_store::disk::{Disk, FileDisk};
@@ -32,6 +32,7 @@ fn threads_write_the_same_log() {
     for _ in 0..300 {
         receiver.recv().expect("each is answered").expect("durable");
     }
+    // Entries that were queued during a write must have shared the next frame.
     assert!(log.counters().frames < 300, "batched");
     // Closing writes what is queued, over several segments.
     for index in 300..600 {
@@ -49,7 +50,8 @@ fn threads_write_the_same_log() {
     std::fs::remove_dir_all(&root).expect("cleaned up");
 }
 
-/// Reads race with frames, eviction from the cache, purges and the removal of files.
+/// Two threads read while the log writes frames, evicts entries from its cache, purges entries and deletes their files. Each read
+/// must return consecutive entries with the right content.
 #[test]
 fn readers_beside_a_writer() {
     let disk = Arc::new(disk(1));
@@ -65,9 +67,11 @@ fn readers_beside_a_writer() {
                 let state = log.log_state();
                 let first = state.purged.map_or(0, |id| id.index + 1);
                 let last = state.last.map_or(0, |id| id.index);
+                // Start at a random entry of the log. `min` covers an empty log, in which `first` can exceed `last`.
                 let start = first + random.below(last - first.min(last) + 1);
                 let limit = random.below(3000) as usize;
                 let entries = log.read(start..start + 50, limit).expect("readable");
+                // The first entries may have been purged meanwhile. The read then skips them, and begins later.
                 let begin = entries.first().map_or(start, |first| first.id.index);
                 assert!(begin >= start, "{begin} from {start}");
                 let expected = (begin..).map(|index| entry(1, index, 150));
@@ -83,9 +87,12 @@ fn readers_beside_a_writer() {
     };
     let readers = [reader("one"), reader("two")];
     for index in 0..6000 {
+        // The test does not wait for the append to become durable, so it ignores the outcome.
         let (_, done) = outcome();
         log.append(vec![entry(1, index, 150)], done)
             .expect("queued");
+        // Every 100 entries, purge all but the last 60. `publish` tells the log that a durable snapshot covers the purged
+        // entries, without which it would not delete their files. The pause gives the readers and the jobs time to run.
         if index % 100 == 99 {
             log.publish(id(1, index - 60));
             log.purge(id(1, index - 60)).expect("purged");
@@ -97,6 +104,7 @@ fn readers_beside_a_writer() {
         assert!(reader.join().expect("no assertion failed") > 1000);
     }
     log.close();
+    // The entries have filled about 150 segments. Most of those must have been deleted.
     let left = disk.list(Path::new("log")).expect("listed").len();
     assert!(left < 40, "{left} segments of 150 are left");
 }

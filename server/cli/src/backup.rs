@@ -1,5 +1,9 @@
 //! `eider backup` writes a consistent copy of the database to a file or to standard output, whether or not the server is
 //! running. `restore.rs` reads it.
+//!
+//! The operation `BackupWrite` writes and verifies the database's backup. It runs in the server if that is running, and can only
+//! write to a path that the server sees. For a plain backup, that path is the target. With `-`, `--uploads` or `--keep`, it is a
+//! temporary file, which this process then copies to the target.
 
 pub(crate) mod archive;
 pub(crate) mod rotation;
@@ -50,7 +54,7 @@ pub struct Backup {
     temp_dir: Option<PathBuf>,
 }
 
-/// Writes the backup. The reported rows were read back from it.
+/// Writes the backup and prints its row counts, which were read back from it. With `--keep`, then deletes the oldest backups.
 pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
     let name = rotation::new_name();
     let target = match backup.keep {
@@ -67,6 +71,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
     };
     // With --keep, this process writes the file, because the directory may not be mounted in the server's container.
     let summary = if backup.uploads || backup.keep.is_some() {
+        // `BackupFile` writes under a temporary name until `finish`, so that an incomplete backup never has the target's name.
         let file = BackupFile::new(&target)?;
         let open = File::create_new(file.path()).map_err(|e| cannot_write(&target, &e))?;
         let summary = write(global, &backup, open).await?;
@@ -121,6 +126,8 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
             backup.uploads.then(|| upload_folder(&config)).transpose()?,
             config.data_directory,
         ),
+        // The configuration cannot be loaded. Without it, the upload directory is unknown. The database alone can still be backed
+        // up if a server is running, because that needs only the data directory with the server's control socket.
         Err(failure) if backup.uploads => return Err(failure),
         Err(failure) => (
             None,
@@ -136,6 +143,7 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     let temporary = new_file(&directory.join(format!("{TEMPORARY_PREFIX}{}", new_id())))?;
     let target = temporary.clone();
     let tables = write_database(global, target).await?;
+    // Delete the file as soon as it is open. It stays readable, and leaves nothing behind if the copy fails or is killed.
     let opened = File::open(&temporary);
     let _ = std::fs::remove_file(&temporary);
     if let Some(uploads) = &uploads {
@@ -183,8 +191,9 @@ fn upload_folder(config: &Config) -> Result<Folder, Failure> {
     Ok(Folder::new(path))
 }
 
-/// Fails if the upload directory seems not to be mounted. The backup would have no files, and `--keep` would then delete complete
-/// backups to make room for it.
+/// Fails if the upload directory seems not to be mounted: the database lists uploads, but the directory lacks the *marker* file
+/// that ties it to a database. The backup would have no files, and `--keep` would then delete complete backups to make room for
+/// it.
 fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
     let has_rows = |table: &Table| table.table == "upload" && table.rows > 0;
     if uploads.has_marker() || !tables.tables.iter().any(has_rows) {
@@ -197,6 +206,7 @@ fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
     Err(Failure::new(FailureKind::Failed, what).hint("check that the directory is mounted"))
 }
 
+/// Deletes the temporary files that killed commands have left. Recent ones are kept, because they may still be in use.
 fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
@@ -216,6 +226,7 @@ fn cannot_write(target: &Path, error: &io::Error) -> Failure {
 pub async fn require_stopped(config: &Config, work: &str) -> Result<(), Failure> {
     let request = Request::new(ServerStatus { member: None });
     match ControlClient::start(&config.control_socket(), &request).await {
+        // `None` means that no server listens on the control socket. After an error, one might, so that is refused too.
         Ok(None) => Ok(()),
         _ => Err(running(work)),
     }

@@ -1,8 +1,12 @@
 //! Reads Prosody 0.12 and 13, Snikket and Metronome: a data directory, its SQLite file, or an SQL dump.
 //!
-//! Prosody keeps named stores for each host. A store has either one Lua table for each user, or an archive of XML elements.
-//! `directory` and `database` turn both kinds of storage into such tables and entries, and `stores` turns them into records.
-//! All tables are read before the archives, whose meaning depends on them.
+//! Prosody keeps named *stores* for each host, such as `roster`. A store has either one Lua *table* for each user, or an
+//! *archive* of XML elements. It is kept in files or in an SQL database, and one installation can use both. The modules
+//! `directory` and `database` read these two kinds of storage, and `stores` turns the tables and the archives' entries into
+//! records for the `Sink`.
+//!
+//! All tables are read before the archives, whose meaning depends on them. The database is read before the directory, so that the
+//! files of a store that has moved into the database can be ignored.
 
 mod accounts;
 mod archives;
@@ -38,7 +42,8 @@ const DATABASES: [&str; 6] = [
     "metronome.sql.gz",
 ];
 
-/// Whether `path` looks like a data directory: it has a database, or a host with accounts, rosters or rooms.
+/// Whether `path` looks like a data directory: it has a database, or a host with accounts, rosters or rooms. The store for rooms
+/// is named `config`.
 pub fn is_directory(path: &Path) -> bool {
     let has_store = |host: PathBuf| {
         ["accounts", "roster", "config"]
@@ -61,6 +66,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         let stores = directory::stores(&root, sink)?;
         (root, database, stores)
     } else {
+        // Only a database was given, and its directory counts as the data directory. The `.` keeps that path from being empty.
         let root = Path::new(".").join(source.path.with_file_name(""));
         (root, Some(source.path.clone()), Vec::new())
     };
@@ -82,7 +88,8 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     if let Some(dump) = &database {
         reader.database_tables(dump)?;
     } else {
-        // Only without a database does a missing file prove that there is no data.
+        // Tell the sink which stores are complete, so that a repeated import removes what has been deleted since. That is safe
+        // only without a database, because only then does a missing file prove that there is no data.
         reader.cover_stores(&stores)?;
     }
     reader.directory_tables(&stores)?;
@@ -93,6 +100,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     reader.vcards_from_pep()
 }
 
+/// The database file in a data directory, if any. Fails if there are several, or if it is a link that leads out of the directory.
 fn database_in(root: &Path) -> Result<Option<PathBuf>, Error> {
     let paths = DATABASES.iter().map(|name| root.join(name));
     let found: Vec<_> = paths.filter(|path| path.exists()).collect();
@@ -113,6 +121,7 @@ fn database_in(root: &Path) -> Result<Option<PathBuf>, Error> {
 /// has the rows of SQL storage, and `profile` the PEP items that vCards are made from.
 fn scratch() -> rusqlite::Result<Connection> {
     let scratch = Connection::open("")?;
+    // The contents never need to survive, so there is no journal, and the transaction is never committed.
     scratch.execute_batch(
         "PRAGMA journal_mode = OFF;
          BEGIN;
@@ -164,11 +173,12 @@ struct Reader<'a> {
     /// The data directory, which has the uploaded files even if everything else is in a database.
     root: PathBuf,
     scratch: Rc<Connection>,
-    /// The hosts and stores that the database has rows for.
+    /// The hosts and stores that the database has rows for. Their files are left over from before the move to SQL, and reading
+    /// them would bring back deleted data.
     in_database: HashSet<(String, String)>,
     /// Whether the database is Metronome's.
     is_metronome: bool,
-    /// The hosts and stores that have been reported as left out.
+    /// The hosts and stores that have been reported as left out, so that each is reported only once.
     reported: HashSet<(String, String)>,
     /// The accounts with a block list, whose old privacy lists are therefore ignored.
     has_block_list: HashSet<Owner>,
@@ -197,8 +207,9 @@ impl Reader<'_> {
         }
     }
 
+    /// Reports that data of this kind is not imported, and why.
     fn skip(&mut self, at: ReadLocation<'_>, kind: Kind, reason: &str) -> Result<(), Error> {
-        // Metronome has the user in the name of the store.
+        // Metronome names a user's PEP store `pep/USER`, with the user name encoded as in a file name.
         let user = at.store.strip_prefix("pep/").map(directory::decode);
         let owner = Owner::account(user.as_deref().unwrap_or(at.user), at.host);
         self.sink.skip_of(at.place, &owner, kind, reason)
@@ -226,7 +237,7 @@ fn is_among(word: &str, words: &str) -> bool {
     words.split_ascii_whitespace().any(|other| other == word)
 }
 
-/// Converts a time in seconds to microseconds.
+/// Converts a time in seconds since 1970 to microseconds. Returns `None` for a negative time, or one after about the year 5000.
 fn time(value: &Value) -> Option<i64> {
     let seconds = value.number().filter(|n| (0.0..1e11).contains(n))?;
     Some((seconds * 1e6).round() as i64)

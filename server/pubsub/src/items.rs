@@ -1,4 +1,8 @@
 //! XEP-0060 §6.5: retrieving items.
+//!
+//! A request can select items by their `ids`, or only the newest `max_items`. It can also have a paging request (`set`,
+//! XEP-0059), which picks one page of the selected items. The page is chosen from the items' *heads*, which are their ids, sizes
+//! and times, oldest first. Payloads are read only for that page.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -19,8 +23,13 @@ use crate::{Answer, Call, Engine, Problem, paging};
 const MAX_ANSWER_BYTES: u64 = 256 * 1024;
 
 impl Engine {
-    /// §6.5: returns the requested items of a node. The page is chosen from the items' *heads*: their ids, sizes and times,
-    /// oldest first. `request.set` is the paging request (XEP-0059), and `max_items` asks for only the newest items.
+    /// §6.5: returns the requested items of a node. Items that are requested by id come in the order of the request.
+    ///
+    /// A requester with several subscriptions must name one by its `subid`. This is waived if they all have the same options.
+    ///
+    /// With `max_items`, only that many of the newest heads are read. If there is no paging request, one extra head is read to
+    /// see whether there are older items, and the page is the last `max_items` heads. The answer describes its page in a result
+    /// set if the client is paging, or if items were left out.
     pub(crate) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
         let (node, rights) = self.node(call, &request.node).await?;
         rights.may_retrieve(&node.config)?;
@@ -42,7 +51,7 @@ impl Engine {
         {
             page.max = page.max.or(newest_count.take());
         }
-        // Payloads are read later, for the returned page only. One extra item shows whether there are older ones.
+        // The number of heads to read, including the extra one that shows whether there are older items.
         let limit = newest_count.map_or(ALL, |count| {
             count.saturating_add(u32::from(requested.is_none()))
         });
@@ -62,7 +71,7 @@ impl Engine {
                 .collect();
         }
         heads.retain(|item| !has_expired(&node, item.at, call.now));
-        // The items that `limit` has left out still count towards the page's index and total.
+        // If the extra head was found, even older items may exist. They count towards the index and total in the answer.
         let mut older_count = 0;
         if requested.is_none() && heads.len() == limit as usize {
             let count = self.storage.pubsub_item_count(node.id).await?;
@@ -101,7 +110,8 @@ pub(crate) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
     }
 }
 
-/// The requested page, shortened if its payloads exceed one answer.
+/// The requested page as a range of `heads`. If its payloads exceed `MAX_ANSWER_BYTES`, it is shortened at the far end in the
+/// direction of paging, so that the next page continues without a gap.
 fn range_that_fits(heads: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
     let range = paging::range(heads, |item| &item.id, page)?;
     let sizes = heads[range.clone()].iter().map(|item| &item.bytes);

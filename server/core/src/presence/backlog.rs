@@ -1,8 +1,11 @@
 //! Presence that has to wait for the database, because a roster or a block list is not in memory.
 //!
-//! Outgoing presence is not stored: the session's presence at the time of the retry is broadcast. Incoming presence is held in
-//! order until the recipient's block list can be read. Presence that waits for another member is in
-//! `peers/slot_queues.rs`.
+//! Outgoing presence is *deferred*. The backlog remembers only the session's full JID and not the stanza, and the retry
+//! broadcasts the presence that the session has by then, or unavailable presence if it has ended. Incoming presence is *held* in
+//! order until the recipient's block list can be read. Presence that waits for another member is in `peers/slot_queues.rs`.
+//!
+//! A *session record* (`records.rs`) is a database row that says that a session is seen as available. After a crash or a move to
+//! another member, it shows whose unavailable presence must still be sent.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -45,6 +48,7 @@ pub(super) struct Backlog {
     incoming_bytes: AtomicUsize,
     /// Entries refused at a limit since the last retry.
     dropped: AtomicUsize,
+    /// Wakes `retry_backlog`.
     added: Notify,
 }
 
@@ -82,7 +86,8 @@ impl Backlog {
         self.added.notify_one();
     }
 
-    /// Delivers the presence that is held for an account. Call it under the account's lock before delivering newer presence.
+    /// Delivers the presence that is held for an account to the sessions in `entry`, or drops it if `entry` is `None`. `cache`
+    /// has the account's block list. Call this under the account's lock before delivering newer presence, to keep the order.
     pub(super) fn release(
         &self,
         account: &str,
@@ -139,6 +144,7 @@ impl Presence {
                 );
             }
             if self.retry_incoming().await.is_err() || self.retry_outgoing().await.is_err() {
+                // The database is still unavailable, so schedule another round.
                 self.backlog.added.notify_one();
             }
         }
@@ -164,6 +170,7 @@ impl Presence {
         Ok(())
     }
 
+    /// Broadcasts the deferred presence. A broadcast that fails with a transient error is deferred again.
     async fn retry_outgoing(&self) -> Result<(), Error> {
         let jids: Vec<Jid> = self.backlog.outgoing.lock().keys().cloned().collect();
         if jids.is_empty() {
@@ -180,6 +187,7 @@ impl Presence {
                 Err(error) => tracing::warn!(%jid, %error, "cannot send presence to contacts"),
                 Ok(()) => {}
             }
+            // The JID is no longer deferred, so have its session record brought up to date, or removed if the session has ended.
             self.records.change(jid, sender.0);
         };
         stream::iter(jids)
@@ -197,6 +205,8 @@ impl Presence {
             let presence = current();
             let own = match presence {
                 Some(_) => self.load_account(&jid.bare()).await?,
+                // The session is no longer available. Unlike `load_account`, this loads the contacts even if the host has since
+                // disabled rosters or was removed, so that they still get the unavailable presence.
                 None if self.is_served(jid) => self.load_stored_account(&jid.bare()).await?,
                 // The account has moved to another member, which finds the session's stored record and sends its unavailable
                 // presence.
@@ -207,6 +217,7 @@ impl Presence {
                 return Ok(());
             }
             let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));
+            // An available session's current privacy lists apply. Otherwise, those that were saved with the deferral apply.
             let live = session().filter(|_| presence.is_some());
             let privacy = live
                 .as_ref()
@@ -219,7 +230,7 @@ impl Presence {
         }
     }
 
-    /// Reports the queues of presence and of push notifications.
+    /// Reports the sizes of the backlog, and of the other queues that `Presence` owns, to the metrics.
     pub fn measure(&self, metrics: &Metrics) {
         let bytes = self.backlog.incoming_bytes.load(Ordering::Relaxed);
         metrics.limit("presence_backlog_bytes", bytes, INCOMING_BYTES);

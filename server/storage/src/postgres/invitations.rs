@@ -1,4 +1,14 @@
-//! Invitations on PostgreSQL. The column `kind` is 0 for a new account, 1 for a contact, and 2 for a password reset.
+//! The changes to invitations that need a transaction on PostgreSQL. The plain queries are in the crate's `invitations.rs`.
+//!
+//! The column `kind` is 0 for a new account, 1 for a contact, and 2 for a password reset. `account` is the inviter, or the
+//! account to reset. `inviter` is the JID that becomes a contact of the invitee, if any.
+//!
+//! `state` is 0 while the invitation has uses left, and `extra_uses` counts those after the next one. If there is an inviter, the
+//! state becomes 1 after a registration, or 2 after a subscription request, and `contact` gets the invitee's JID. It becomes 3
+//! once both are in each other's rosters, or directly after the last use if there is no inviter.
+//!
+//! `usable!()` is the SQL condition that the state is 0 and `account` is not disabled. It does not check the expiry, because
+//! XEP-0445 §4 checks that only when the token is presented.
 
 use async_trait::async_trait;
 
@@ -19,7 +29,8 @@ async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
     lease.execute(statement).await.map(drop)
 }
 
-/// Stores an invitation, unless its account already has `limit` unexpired ones. Password resets do not count.
+/// Stores an invitation, unless its account already has `limit` unexpired ones. Used ones count too, but password resets do not.
+/// The lock keeps concurrent calls from exceeding the limit together.
 async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
     if let Some(account) = new.account {
         lock(lease, account).await?;
@@ -55,9 +66,8 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
     Ok(true)
 }
 
-/// Uses up an invitation, creates the account, and adds it to the invitation's groups. A concurrent registration waits at the
-/// `UPDATE`, and then sees the invitation as used. `state` is 0 while it is usable. It is 1 after a registration, or 2 after a
-/// subscription request, until the inviter and the invitee (`contact`) are in each other's rosters, and then 3.
+/// Uses an invitation once, creates the account, and adds it to the invitation's groups. Returns false if the invitation is not
+/// usable for this name. A concurrent registration waits at the `UPDATE`, and then sees the uses that are left.
 async fn register(
     lease: &mut Lease,
     id: &str,
@@ -66,6 +76,8 @@ async fn register(
     now: Timestamp,
     accounts_max: Option<u32>,
 ) -> Result<bool, Error> {
+    // All expressions see the row as it was before the update. If the invitation has a `localpart`, only that name may register.
+    // `inherited_trust!()` selects the inviter's trust, which says whether the spam limits for new accounts apply.
     let sql = concat!(
         "UPDATE invitation SET state = CASE WHEN extra_uses > 0 THEN 0 WHEN inviter IS NULL THEN 3 ELSE 1 END,
          extra_uses = greatest(extra_uses - 1, 0),
@@ -79,7 +91,7 @@ async fn register(
     let Some(used) = lease.optional(statement).await? else {
         return Ok(false);
     };
-    // The invitee inherits the inviter's status as a new account, and its contact policy, so that inviting cannot evade either.
+    // The invitee inherits the inviter's trust and contact policy, so that nobody can evade them by inviting themselves.
     let origin = AccountOrigin {
         trust: Trust::decode(get(&used, 0)?),
         ..AccountOrigin::default()
@@ -92,8 +104,8 @@ async fn register(
     let groups = "SELECT 1 FROM invitation_group WHERE invitation = $1 FOR SHARE";
     if !lease.all(sqlx::query(groups).bind(id)).await?.is_empty() {
         let statement = sqlx::query(JOIN_GROUPS).bind(id).bind(localpart);
-        // `MARK_ACCOUNT` queues the background work that adds the new account to the groups' rooms.
         lease.execute(statement.bind(account.0)).await?;
+        // `MARK_ACCOUNT` queues the background work that adds the new account to the groups' rooms.
         lease
             .execute(sqlx::query(MARK_ACCOUNT).bind(account.0))
             .await?;
@@ -101,6 +113,7 @@ async fn register(
     Ok(true)
 }
 
+/// Deletes a password reset link, and replaces the account's keys. Returns false if the link is not usable for this account.
 async fn reset(
     lease: &mut Lease,
     id: &str,

@@ -1,8 +1,13 @@
 //! The simulated database: the founding record, the heartbeat and the fence. Each request and each answer is delayed, and can be
 //! lost.
 //!
-//! The *founding record* names the cluster that owns the database, and the *heartbeat* shows that this cluster is alive. A *run*
-//! is one process of a member. Once it is *fenced*, its writes are refused.
+//! The *founding record* names the cluster that owns the database. That cluster keeps changing the *heartbeat* to show that it is
+//! alive. If the heartbeat stays the same for long enough, a recovery replaces both, on the condition that neither has changed
+//! since it read them.
+//!
+//! A *run* is one process of a member. Before a run may write, it registers, and *fences* the registered runs of earlier
+//! clusters, so that their writes are refused. This database reports two violations to the simulation's `Trace`: a write by a
+//! cluster after its successor has written, and the fencing of a run of the current owner.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -32,7 +37,7 @@ pub struct Database {
 struct State {
     founding: Option<Founding>,
     heartbeat: Vec<u8>,
-    /// The runs that have asked to be admitted. Each admitted run first fences those of earlier clusters.
+    /// All runs that have registered, including those that were fenced later.
     registered: BTreeSet<Run>,
     fenced: BTreeSet<Run>,
     /// The clusters that have written, in order.
@@ -92,6 +97,8 @@ impl Connection {
         Ok(())
     }
 
+    /// Runs a statement between the delays of the request and of the answer. If the machine is cut off during the second delay,
+    /// the statement has taken effect although the caller gets an error.
     async fn query<T>(&self, statement: impl FnOnce(&mut State) -> T) -> Result<T, Error> {
         self.network_delay().await?;
         let result = statement(&mut self.database.state.lock());
@@ -135,6 +142,7 @@ impl Ownership for Connection {
     }
 
     async fn touch_heartbeat(&self) -> Result<(), Error> {
+        // The real query rewrites the heartbeat unchanged, to prove that the database accepts writes. Only its success matters.
         self.query(|_| ()).await
     }
 
@@ -183,10 +191,12 @@ impl Ownership for Connection {
     }
 
     async fn unconfirmed_hosts(&self, _: &DatabaseIdentity) -> Vec<String> {
+        // The real method lists the PostgreSQL servers that do not answer or are another primary. Here there are no others.
         Vec::new()
     }
 
-    /// Connections are not simulated, so only the heartbeat protects a running cluster.
+    /// The real method checks whether a cluster has used its database connections recently. Those are not simulated, so only the
+    /// heartbeat protects a running cluster from being replaced.
     async fn is_active(&self, _: [u8; 16], _: Duration) -> Result<bool, Error> {
         self.query(|_| false).await
     }

@@ -1,5 +1,10 @@
 //! Binds an account to a person's permanent id in the account source (such as LDAP), so that the next holder of the name does not
-//! inherit the account. The stored form of that id is called the account's subject.
+//! inherit the account. The stored form of that id is called the account's *subject*.
+//!
+//! An account is *unbound* if it has no subject, or only one from another kind of source that its host used earlier. It is
+//! normally bound to the first person whom the source reports under its name.
+//!
+//! An entry in an LDAP directory can have several user names. Only one of them has the account, and the others are *aliases*.
 
 use eider_config::sources::SourceKind;
 use eider_sources::{Fault, Found, HostSource, Person, Steps};
@@ -13,7 +18,7 @@ use super::SourcedAccounts;
 /// source.
 const PREFIX: &str = "eider-source:";
 
-/// The stored form of a person's id.
+/// The stored form of a person's id. `None` if the source reports no id.
 pub fn subject(kind: SourceKind, person: &Person) -> Option<String> {
     let id = person.id.as_ref()?;
     Some(match kind {
@@ -50,12 +55,14 @@ impl Binding {
     /// # Errors
     /// If the source has stopped showing the id, for example because its service account has lost a right.
     pub fn of(status: &AccountStatus, kind: SourceKind, person: &Person) -> Result<Binding, Fault> {
-        // An OpenID Connect account is disabled until its first sign-in, and may be bound nevertheless.
+        // Only an enabled account is bound. The exception is an OpenID Connect account without any subject, because such an
+        // account is disabled until its first sign-in.
         let may_bind =
             status.disabled_by.is_none() || (kind == SourceKind::Oidc && status.subject.is_none());
-        // This decides about an unbound account that may not be bound. If its source disabled it, its owner may have left, and
-        // the person may only have the same name. OpenID Connect also refuses a disabled account that is bound to another kind
-        // of source.
+        // This matters only for an unbound account that may not be bound, which is therefore disabled. If the source disabled it,
+        // its owner may have left and this person may only have the same name, so it is a mismatch. With OpenID Connect, such an
+        // account still has a subject from another kind of source, and is always a mismatch. In all other cases, the account
+        // counts as this person's, but stays unbound.
         let is_owner_gone =
             status.disabled_by == Some(DisabledBy::Source) || kind == SourceKind::Oidc;
         match (own_subject(status, kind), subject(kind, person)) {
@@ -72,7 +79,7 @@ impl Binding {
 }
 
 impl SourcedAccounts {
-    /// Whether an account belongs to this person. An unbound account is bound to the person.
+    /// Whether an account belongs to this person. If it is unbound and may be bound, this stores the person's subject.
     pub(super) async fn claim(
         &self,
         id: AccountId,
@@ -91,8 +98,9 @@ impl SourcedAccounts {
         updated.map_err(Fault::new)
     }
 
-    /// The name of a directory user's account. Of several names, it is the one that is already bound to the person, so that a new
-    /// alias changes nothing.
+    /// The name of a directory user's account. If the person has several names, it is the one whose account is already bound to
+    /// the person, so that a new alias changes nothing. An enabled account wins over a disabled one. If no account is bound, it
+    /// is the first name. `None` if the person has no list of names, which only directories report.
     async fn account_name(&self, host: &str, person: &Person) -> Result<Option<String>, Fault> {
         let (subject, mut disabled) = (subject(SourceKind::Ldap, person), None);
         if person.names.len() > 1 && subject.is_some() {
@@ -139,8 +147,8 @@ impl SourcedAccounts {
         Ok(found)
     }
 
-    /// The user name of somebody in a directory's listing, whose account is created if necessary. `None` if the name is local or
-    /// somebody else's, or cannot get an account now.
+    /// The user name of a person in a directory's listing, whose account is created if necessary. `None` if the name is
+    /// configured as a local account, belongs to somebody else, or cannot get an account now.
     ///
     /// # Errors
     /// If the source or the database gives no answer.
@@ -158,8 +166,10 @@ impl SourcedAccounts {
             let account = BareJid::new(Some(&name), &source.host).map_err(Fault::new)?;
             let mut login = self.read(&account).await.map_err(Fault::new)?;
             if login.is_none() {
+                // `discover` looks the name up in the source, and creates the account if the source knows it.
                 match self.discover(source, &account).await {
                     Ok(_) => login = self.read(&account).await.map_err(Fault::new)?,
+                    // The query has timed out, which is a problem of the whole source and not of this entry.
                     Err(fault) if source.is_slow() => return Err(fault),
                     // One bad entry, such as a duplicate name, must not hold up the others.
                     Err(fault) => {
