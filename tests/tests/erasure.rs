@@ -1,4 +1,11 @@
 //! `eider user erase`: what is left in the database, and what a restore brings back.
+//!
+//! Each erasure is an entry in a list, with a hash of the address and the time. The list is in the table `erasure`. A restore
+//! loses its newest entries, so every server also keeps a copy in a file. If that file has entries that the database lacks, the
+//! server disables their accounts as it starts, and erases them again in the background.
+//!
+//! `run` runs an `eider` command and returns its output. `refused` expects a command to fail with a text, and `logged` waits for
+//! a text in the server's log.
 
 mod owners;
 mod search;
@@ -18,6 +25,7 @@ use crate::commands::{logged, refused, run};
 use crate::import_batches::{history, import};
 
 const ROOM: &str = "r@conference.localhost";
+/// The log message for an account that a restore has brought back, and that was erased again.
 const AGAIN: &str = "erased an account again";
 /// Anna's nickname, resource and text.
 const TRACES: [&str; 3] = ["nightingale", "annas-desk", "unmistakable"];
@@ -45,11 +53,12 @@ async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
     Ok(backup)
 }
 
-/// The server's copy of the list of erased accounts. At its start, it erases those again that a restore has brought back.
+/// The file with the server's copy of the list of erased accounts.
 fn list(server: &Server) -> PathBuf {
     server.directory.join("data/erased-accounts")
 }
 
+/// Checks that an SQLite file has none of the `TRACES`, not even in its free pages, and no archive row that names anna.
 fn has_no_traces(file: &Path) -> Result<()> {
     let bytes = std::fs::read(file)?;
     let text = String::from_utf8_lossy(&bytes);
@@ -74,6 +83,8 @@ async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
     has_no_traces(&file)?;
     ensure!(!std::fs::read_to_string(list(&server))?.contains("anna"));
 
+    // Restore as on a new machine, which has neither the database nor the list. The operator passes the saved list to `restore`,
+    // and a path that does not exist is refused.
     let kept = server.directory.join("kept");
     std::fs::rename(list(&server), &kept)?;
     std::fs::remove_file(&file)?;
@@ -84,6 +95,7 @@ async fn an_erased_account_stays_erased_after_a_restore() -> Result<()> {
     );
     refused(&server, &format!("{restore}.none"), "--erased-accounts").await?;
     run(&server, &restore, "").await?;
+    // Anna is in the database until the server has run, so an export must not be possible yet.
     let export = format!("export {}", server.directory.join("export").display());
     refused(&server, &export, "erased accounts").await?;
     server.run()?;
@@ -106,13 +118,14 @@ async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
     let before = server.directory.join("before");
     std::fs::copy(&file, &before)?;
     run(&server, "user erase bert@localhost", "").await?;
-    // A database that knows neither erasure, and was not restored by `eider restore`.
+    // Go back to a database that knows neither erasure, without using `eider restore`. It has the new anna and the old bert. The
+    // trigger makes the deletion of accounts fail, so that the test can look at the time before it.
     std::fs::rename(&before, &file)?;
     let sql = "DELETE FROM erasure;
                CREATE TRIGGER delayed BEFORE DELETE ON account BEGIN SELECT RAISE(ABORT, 'not yet'); END";
     rusqlite::Connection::open(&file)?.execute_batch(sql)?;
     server.run()?;
-    // Nobody can log in to the account, however long its erasure takes.
+    // Bert cannot log in, however long his erasure takes. Anna's account is newer than her entry, and is not affected.
     let login = Client::log_in(Transport::Direct, &server, ("bert", PASSWORD), "desk").await;
     let refusal = login.err().context("bert has logged in")?.to_string();
     ensure!(refusal.contains("account-disabled"), "{refusal}");
@@ -120,7 +133,7 @@ async fn a_later_account_of_the_same_name_is_kept() -> Result<()> {
     server.terminate()?;
     rusqlite::Connection::open(&file)?.execute_batch("DROP TRIGGER delayed")?;
     server.run()?;
-    // Accounts are searched in the order of their names.
+    // Accounts are erased in the order of their names, so a wrong erasure of anna would have happened before this message.
     logged(&server, AGAIN, 1).await?;
     let left = run(&server, "user list --names", "").await?;
     ensure!(left == "anna@localhost\n", "{left}");
@@ -148,6 +161,7 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
         said("hers", nick, &format!("anna@localhost/{resource}"), text),
         said("his", "bert", "bert@localhost", "an answer"),
     ];
+    // The number identifies a run of the import, and `stored` has the indexes of the records that it has stored.
     ensure!(import(&server, ROOM, 1, &records).await?.stored == [0, 1, 2]);
     let mut bert = Client::log_in(Transport::Direct, &server, ("bert", PASSWORD), "desk").await?;
     let join = format!(
@@ -163,8 +177,9 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
         .until(|node| node.to_string().contains("<retract "))
         .await?;
     ensure!(notice.to_string().contains("'hers'"), "{notice}");
-    // The old server still has the message.
+    // The old server still has the message, but a second import must not bring it back.
     ensure!(import(&server, ROOM, 2, &records).await?.stored.is_empty());
+    // Her message keeps its id as a tombstone. The third entry is the retraction.
     let (ids, all) = history(&mut bert, ROOM, "").await?;
     ensure!(ids.len() == 3 && ids[..2] == ["hers", "his"], "{all}");
     ensure!(all.contains("an answer"), "{all}");
@@ -189,11 +204,12 @@ async fn every_member_keeps_the_list() -> Result<()> {
         member.kill();
         member.change_config(&format!("storage.dsn = '{dsn}'"))?;
     }
-    // The member that did the erasure has lost its copy.
+    // The keeper, which did the erasure, has lost its copy. The other member's must be enough to repeat it.
     std::fs::remove_file(list(keeper))?;
     run(keeper, &format!("restore {}", backup.display()), "").await?;
     block_in_place(|| cluster.run(&[0, 1]))?;
     let began = Instant::now();
+    // Hers was the only message, so the full-text index (`words` and `message_text`) must become empty too.
     let traces = "SELECT (SELECT count(*) FROM account WHERE localpart = 'anna')
                   + (SELECT count(*) FROM archive WHERE peer = 'anna@localhost' OR words IS NOT NULL)
                   + (SELECT count(*) FROM message_text)";

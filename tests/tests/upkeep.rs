@@ -1,4 +1,10 @@
 //! Tests the server's database maintenance by inspecting the database.
+//!
+//! An account's *watermark* is the archive position up to which its clients have received everything. It is stored in
+//! `archive_owner.acked_up_to`, and `acked_above` encodes the received ranges above it.
+//!
+//! Some tests use the language of the protocol scripts. The runner appends the script's number to each account name, so `romeo`
+//! is `romeo-0` in the database.
 
 use std::time::{Duration, Instant};
 
@@ -31,6 +37,7 @@ fn until(file: &Connection, sql: &str, wanted: i64) -> Result<()> {
     }
 }
 
+/// Runs the protocol scripts in a text.
 async fn play(server: &Server, text: &str) -> Result<()> {
     for script in parse::parse("upkeep", text)? {
         run::run(&script, server, 0).await?;
@@ -38,6 +45,8 @@ async fn play(server: &Server, text: &str) -> Result<()> {
     Ok(())
 }
 
+/// Nobody acknowledges the three rows that romeo has sent. His second login searches his archive for undelivered messages, finds
+/// none, and must move the watermark past those rows.
 #[tokio::test]
 async fn the_watermark_moves_past_what_was_sent() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
@@ -63,6 +72,8 @@ romeo/orchard closes
     until(&file, acked, 3)
 }
 
+/// Maintenance after a start reduces each archive to the quota of one message. It must do so for romeo, although juliet's
+/// watermark cannot be decoded.
 #[tokio::test]
 async fn an_account_that_cannot_be_cleaned_keeps_no_other_from_it() -> Result<()> {
     let server = Server::start(Kind::Eider, "archive.quota_messages = 1")?;
@@ -110,6 +121,8 @@ async fn until_ready(server: &Server, wanted: bool) -> Result<()> {
     Ok(())
 }
 
+/// A server whose commits fail reports that it is not ready, and recovers without a new message, as soon as the test write of its
+/// health check succeeds. The second round shows that it also notices a later failure.
 #[tokio::test]
 async fn a_database_that_takes_nothing_more_is_seen_each_time() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
@@ -121,6 +134,7 @@ romeo/orchard sends
     let file = database(&server)?;
     for round in 0..2 {
         // Simulate a full disk: reads succeed, and writes fail.
+        // The triggers cover messages, watermarks, and the health check's test write to `meta`.
         file.execute_batch(
             "CREATE TRIGGER full_a AFTER INSERT ON archive BEGIN SELECT RAISE(ABORT, 'full'); END;
              CREATE TRIGGER full_b AFTER INSERT ON meta BEGIN SELECT RAISE(ABORT, 'full'); END;
@@ -164,6 +178,8 @@ fn bodies(client: &mut Client) -> Vec<String> {
     messages.filter_map(body).collect()
 }
 
+/// Each archive row also stores its owner's watermark. The row of "two" therefore records that bert has received "one", which
+/// must not be delivered again. The crash may lose the receipt of "two", so that message is allowed to come twice.
 #[tokio::test]
 async fn what_was_taken_before_the_last_message_does_not_come_again_after_a_crash() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;

@@ -1,4 +1,16 @@
 //! XEP-0060 §8.1 to §8.4: creating, configuring and deleting nodes.
+//!
+//! The same code serves an account's own nodes (PEP) and a host's *standalone* pubsub service. A `Call` is one request, and its
+//! `authority` has the requester's rights, the limits and the kind of service.
+//!
+//! The two kinds send notifications in different ways, and each function prepares both. For PEP, `recipients` lists the
+//! addresses, and `push_notice` adds the notification to the `Answer`, for the caller to send. A standalone node can have any
+//! number of subscribers, so `queued` serialises the notification, which is stored with the change and sent by a background task.
+//! Only one way has an effect: `recipients` is empty on a standalone service, and `queued` returns `None` for PEP.
+//!
+//! Only a standalone service has *collections* (XEP-0248), which are nodes that contain other nodes. A *move* changes a node's
+//! parent. `moves` derives them from a form's `COLLECTION` (parent) and `CHILDREN` fields. Its last argument names the event that
+//! the node's new parent announces.
 
 use std::collections::BTreeSet;
 
@@ -30,6 +42,7 @@ impl Engine {
             Some(form) => form::submission(form, ns::PUBSUB_NODE_CONFIG)?.unwrap_or_default(),
             None => Vec::new(),
         };
+        // `submit` returns a copy of a configuration with the form's values applied.
         let config = call.authority.defaults.submit(&form::submitted(&fields))?;
         let config = with_roster_owner(call, config);
         let (name, instant) = match name {
@@ -39,6 +52,7 @@ impl Engine {
         checked_name(&name)?;
         self.create_node(call, &name, &config).await?;
         self.place_new_node(call, &name, &fields).await?;
+        // The result names the node only if the service has chosen the name, for an *instant* node (§8.1.2).
         let created = Element::new("create", ns::PUBSUB).with_attr("node", name);
         Ok(if instant {
             Answer::with_payload(ns::PUBSUB, [created])
@@ -73,7 +87,8 @@ impl Engine {
         moved
     }
 
-    /// Stores a node's configuration, together with the moves between collections and the notification to queue, if any.
+    /// Stores a node's configuration, together with the moves between collections and the notification to queue, if any. It fails
+    /// if the stored node no longer has the `version` that was read.
     async fn write(
         &self,
         call: &Call<'_>,
@@ -136,6 +151,7 @@ impl Engine {
         form: &Element,
     ) -> Result<Answer, Problem> {
         let before = self.owned_node(call, name).await?;
+        // `None` means that the form was cancelled.
         let Some(fields) = form::submission(form, ns::PUBSUB_NODE_CONFIG)? else {
             return Ok(Answer::default());
         };
@@ -163,7 +179,8 @@ impl Engine {
             }
             message(call, config, changed)
         });
-        // Queue an event even without a message: processing it removes subscribers who have lost access.
+        // Subscribers may have lost access. A standalone service removes them while it processes a queued event, so it queues an
+        // empty one if there is no notification. For PEP, `recheck_all` does that below, before the recipients are listed.
         let to_queue = queued(call, config, notification.as_ref())
             .or_else(|| call.authority.is_standalone().then(Vec::new));
         self.write(call, &node, to_queue.as_deref(), &moves).await?;
@@ -187,6 +204,7 @@ impl Engine {
 
     /// §12.2, fifth case: after a PEP node's access rules have changed, sends its last item to everybody who now gets its
     /// notifications, except the account itself. This applies only to access models that need no owner's approval or whitelist.
+    /// On a standalone service there are no `recipients`, so nothing is sent.
     async fn send_last_after_opening(
         &self,
         call: &Call<'_>,
@@ -225,6 +243,7 @@ impl Engine {
         redirect: Option<String>,
     ) -> Result<Answer, Problem> {
         let node = self.owned_node(call, name).await?;
+        // List the recipients first, because their subscriptions are deleted with the node.
         let mut to = self.recipients(call, &node).await?.all();
         to.extend(self.pending_subscribers(call, name).await?);
         let notification = node.config.notify_delete.then(|| {
@@ -250,7 +269,8 @@ impl Engine {
     }
 }
 
-/// On a standalone service, makes the requester's roster the one that controls access.
+/// Records whose roster decides on access to a node. A standalone service has no roster of its own, so it uses that of the
+/// requester, who is setting the access rules. PEP always uses the account's, and records nothing.
 pub(crate) fn with_roster_owner(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
     let requester = || call.from.bare_str().to_owned();
     NodeConfig {

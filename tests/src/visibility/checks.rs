@@ -1,14 +1,17 @@
 //! Compares what people can read with the model.
 //!
-//! No verdict depends on timing. A value that must appear is awaited. A stanza that arrives late is allowed if its session was
-//! entitled to it at any time, so a lost right is tested by the next login or request.
-//!
 //! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote, and a *route* is a way to read it,
-//! such as an archive query or a push notification. The model's *verdict* says whether it must, may or must not appear.
+//! such as an archive query or a push notification. A *sighting* is one reader seeing one value by one route. `Model::expect`
+//! gives its *verdict*: `Must`, `May` or `MustNot` appear.
 //!
-//! `Life::permitted` has the sightings that current sessions were entitled to at some time, and `Life::received` those that have
-//! arrived without a request. `streams()` are the routes on which sessions get such stanzas. `FIRST[1]` is the first person of
-//! host B, the only host with a hook. A verdict `& true` stays as it is, and `& false` becomes `MustNot`.
+//! There are three kinds of routes. `read` sends the requests, such as archive queries, that can find values of a *topic*: the
+//! part of the data that a step can affect. `check_sessions` checks the routes in `streams()`, on which sessions get stanzas
+//! without asking. `check_receivers` checks what the test's push service and hook have received. Only host B has a hook, and
+//! `FIRST[1]`, that host's first person, counts as its reader.
+//!
+//! No result depends on timing. A value that must appear is awaited. A stanza that arrives late is allowed if its session was
+//! entitled to it at any time, so a lost right is tested by the next login or request. `Life::permitted` has those entitlements,
+//! and `Life::received` the sightings that have arrived without a request.
 
 use super::*;
 
@@ -25,7 +28,7 @@ pub struct Sighting(pub Person, pub Route, pub ValueId);
 /// The server has done something that the model forbids.
 #[derive(Debug)]
 pub struct Violation {
-    /// What is wrong, without names. Shrinking keeps it the same.
+    /// What is wrong, without names. When a failing life is shrunk to fewer steps, it must still fail with this same text.
     pub sort: String,
     details: String,
 }
@@ -78,6 +81,7 @@ impl Wait {
 }
 
 impl Life<'_> {
+    /// Runs all checks that are due after a step.
     pub async fn check_step(&mut self) -> Result<()> {
         self.check_sessions().await?;
         for room in 0..ROOMS {
@@ -87,14 +91,17 @@ impl Life<'_> {
                 ensure!(wait.retry().await, error);
             }
         }
+        // Now that the real occupants are known, the model updates the rights that depend on them.
         self.model.settle();
         let topic = self.reads_everything.then_some(Topic::All);
         self.read(topic.unwrap_or(self.step.topic)).await?;
+        // Push notifications and hook events are only checked for leaks here. `check_end` waits for the required ones.
         self.check_receivers(&mut Vec::new())
     }
 
     /// Reads a topic by every route that takes a request.
     pub async fn read(&mut self, topic: Topic) -> Result<()> {
+        // The sessions are moved out, so that all readers can use theirs concurrently while they share `self`.
         let mut sessions = std::mem::take(&mut self.sessions);
         let readers = EVERYBODY.zip(&mut sessions);
         let counts =
@@ -117,6 +124,7 @@ impl Life<'_> {
                 }
                 let missing = self.required(who, route).find(|one| !found.contains(one));
                 let mut fault = missing.map(|missing| missing.fault(MISSING, &parts.concat()));
+                // The entries of the conversation list also have unread counts and flags, which must match the model.
                 if fault.is_none() && route == Route::ApiConversations {
                     let sort = "an entry of the list is wrong".to_owned();
                     fault = self
@@ -137,7 +145,7 @@ impl Life<'_> {
         all.filter(|one| self.model.expect(*one) == Must)
     }
 
-    /// The values in a text. Fails if one of them must not be there.
+    /// The values in a text. Fails if one of them must not be there, unless the checks of this route are turned off.
     fn allowed_in(&self, text: &str, reader: Person, route: Route) -> Result<Vec<Sighting>> {
         let is_unchecked = || self.site.unchecked_routes.contains(&route.name());
         let check = |value| match Sighting(reader, route, value) {
@@ -152,7 +160,9 @@ impl Life<'_> {
     async fn check_sessions(&mut self) -> Result<()> {
         let mut required = Vec::new();
         let wait = Wait::new(self.timeout);
+        // Each join gets its own history, so the entitlements from an earlier join must not excuse a leak in this one.
         self.permitted.retain(|one| one.1 != Route::History);
+        // A stanza that is required now must arrive in this step. Push notifications and hook events are kept for `check_end`.
         self.received.retain(|one| streams().all(|of| of != one.1));
         for person in EVERYBODY.filter(|person| self.model.is_online(*person)) {
             for one in streams().flat_map(|route| self.model.sightings(person, route)) {
@@ -162,6 +172,7 @@ impl Life<'_> {
             }
         }
         loop {
+            // `barrier` makes a round trip, during which each client queues the stanzas that were sent to it.
             try_join_all(self.sessions.iter_mut().flatten().map(Client::barrier)).await?;
             for person in EVERYBODY {
                 self.take_stanzas(person)?;
@@ -173,10 +184,13 @@ impl Life<'_> {
         }
     }
 
+    /// Checks the queued stanzas of a person's sessions for leaks, and records their values as received.
     fn take_stanzas(&mut self, person: Person) -> Result<()> {
         for at in 0..self.sessions[person].len() {
             self.sessions[person][at].log.clear();
             for stanza in std::mem::take(&mut self.sessions[person][at].queue) {
+                // A second session is the tablet, whose chat messages count as carbons. Room messages count as history if the
+                // person has joined a room in this step.
                 let route = route_of(&stanza, at > 0, self.model.joined[person].is_some());
                 let found = self.allowed_in(&stanza.to_string(), person, route)?;
                 self.received.extend(found);
@@ -185,7 +199,8 @@ impl Life<'_> {
         Ok(())
     }
 
-    /// Compares the occupants of a room with the model, and learns the outcome where the model leaves it open.
+    /// Compares the occupants of a room with the model, and describes the first difference. The model adopts the outcome if it
+    /// has left it open.
     async fn wrong_occupant(&mut self, id: RoomId) -> Result<Option<String>> {
         let room = &mut self.model.rooms[id];
         let name = ROOM_NAME[id];
@@ -211,6 +226,7 @@ impl Life<'_> {
                 _ if answer.status != 200 => return Ok(Some(answer.body)),
                 (MustNot, true) => return Ok(Some(format!("{} is in {name}", NAME[person]))),
                 (Must, false) => return Ok(Some(format!("{} is not in {name}", NAME[person]))),
+                // `May` becomes `MustNot` if the person is absent. Every other verdict stays as it is.
                 (occupancy, is_there) => standing.occupancy = occupancy & is_there,
             }
         }
@@ -234,7 +250,7 @@ impl Life<'_> {
             self.received.extend(found);
             if text.contains(SENTINEL) {
                 waiting.retain(|one| *one != person);
-                // The sentinel is unread too.
+                // The badge is the number of unread messages. The model gives a range for it, but does not count the sentinel.
                 let badge = push["notification"]["badge"].as_u64();
                 let expected = self.model.badge(person);
                 let sort = "the last badge is wrong on the route Push".to_owned();
@@ -254,7 +270,7 @@ impl Life<'_> {
     pub async fn check_end(&mut self) -> Result<()> {
         let mut waiting = Vec::from_iter(LOCALS.filter(|one| self.model.is_enabled(*one)));
         let mut required = Vec::from_iter(self.required(FIRST[1], Route::Hook));
-        // A device's notifications are sent in order, so none is left once this one has arrived.
+        // A device's notifications are sent in order, so none is left once the sentinel's has arrived.
         for &person in &waiting {
             let message = json!({ "to": self.names.jid(person), "body": SENTINEL });
             self.site.call(Host::A, "message-send", message).await?;

@@ -1,6 +1,11 @@
 //! Authenticates API requests by their bearer token (RFC 6750 §2.1).
 //!
-//! Every request reads its token from the database, so a revocation takes effect on all members at once.
+//! Every request reads its token from the database, so a revocation takes effect on all members at once. The database has only a
+//! hash of each token, which is its *id*.
+//!
+//! Failed attempts are limited per address, to protect the database and the audit log. A token that was valid at its last use is
+//! exempt from that limit, because a broken script can share its address with other callers, for example behind a tunnel.
+//! `internal.failures` remembers those tokens only for this exemption, and never grants access.
 
 use std::sync::Arc;
 
@@ -36,6 +41,8 @@ pub(super) async fn require(
         Ok(caller) => caller,
         Err(failure) => return api::problem(&failure),
     };
+    // A streamed response, such as a trace, can outlast its token. `run_handler` calls `is_valid` periodically, and ends the
+    // stream when it returns false.
     let checker = internal.clone();
     let is_valid = move || {
         let (internal, id) = (checker.clone(), id.clone());
@@ -45,6 +52,7 @@ pub(super) async fn require(
     response.unwrap_or_else(|failure| api::problem(&failure))
 }
 
+/// The id of the request's bearer token, if it has one.
 fn token_id(request: &Request) -> Option<String> {
     let value = request
         .headers()
@@ -57,6 +65,8 @@ fn token_id(request: &Request) -> Option<String> {
         .then(|| hash(token.trim()))
 }
 
+/// Looks a token up, and returns the caller with its rights. A refused token counts against the limit of the peer's address, and
+/// is recorded in the audit log. A database failure does not count.
 async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Caller, Failure> {
     let parts = internal.parts()?;
     if !internal.failures.was_valid(id) {
@@ -76,6 +86,7 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
     );
     let expires_at = token.as_ref().map(|token| token.expires_at);
     let caller = caller_of(token, &parts, peer);
+    // Grant or withdraw the exemption from the limit. The two times decide which token is forgotten if too many are remembered.
     match expires_at.filter(|_| caller.is_ok()) {
         Some(at) => internal.failures.set_valid(id, at, clock::timestamp()),
         None => internal.failures.set_invalid(id),
@@ -93,6 +104,7 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
     caller
 }
 
+/// Checks that the access rules allow administration from the peer's address, and that the token exists and has not expired.
 fn caller_of(token: Option<ApiToken>, parts: &StreamParts, peer: Peer) -> Result<Caller, Failure> {
     check_address(parts, peer)?;
     let token = token.ok_or_else(|| unauthenticated("the token is unknown or has been revoked"))?;

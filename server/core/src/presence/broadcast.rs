@@ -9,6 +9,10 @@
 //!
 //! A contact with `state.from()` is subscribed to the account's presence. With `state.to()`, the account is subscribed to the
 //! contact's. `handled` waits briefly until other members have handled the messages sent to them.
+//!
+//! `send_as_answer` queues a presence even if the mailbox is full, so long loops pause until the client has read. `send_as_copy`
+//! drops it instead, and `resend_missed` repairs that later. `own` is the roster and the blocking rules of the session's account.
+//! Contacts whose data is not cached are handled in a second pass, so that the database does not delay the others.
 
 use std::sync::Arc;
 
@@ -145,8 +149,8 @@ impl Presence {
         handled(answers).await;
     }
 
-    /// Loads the recipient's block list, and then calls [`Presence::send_to_contact`]. If that fails, the presence is held for
-    /// later.
+    /// Loads the recipient's block list, and then calls [`Presence::send_to_contact`]. If that fails, the presence waits in
+    /// `backlog` until the block list can be read.
     pub(super) async fn load_and_send(
         &self,
         to: &BareJid,
@@ -300,6 +304,7 @@ impl Presence {
             self.resend_all_presence(viewer);
         }
         if missed.events {
+            // Watchers are the features that follow presence, such as PEP. They resend their own notifications.
             for watcher in self.watchers() {
                 watcher.missed_events(viewer);
             }
@@ -336,6 +341,7 @@ impl Presence {
                 }
                 this.show_contact(&contact.jid, &to, &own, prelude).await;
             }
+            // Subtract only the count that this pass has repaired, because more may have been dropped since it began.
             to.mailbox.clear_unlisted_departed(departed.unlisted);
         });
     }
@@ -387,6 +393,7 @@ impl Presence {
                 show_unavailable(&contact.to_jid(), viewer);
             }
             let Some(entry) = entry else { return true };
+            // The contact must exist, must not block the viewer, and must have the viewer as a subscriber in its own roster.
             let Some(known) = self.cache.cached(contact.as_str()) else {
                 return false;
             };
@@ -525,7 +532,8 @@ impl Presence {
     fn send_account_presence(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
         let (peers, mut answers) = (&self.sessions.peers, Vec::new());
         let remote_slot = peers.remote_slot(&to.to_jid());
-        // Collect the viewers first, so that two accounts are never locked at once.
+        // `to` has sessions here (`viewers`), is served by another member (`remote_slot`), or is on a remote server
+        // (`is_remote`). Collect the viewers first, so that two accounts are never locked at once.
         let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
         viewers.retain(|_| remote_slot.is_none());
         let is_remote = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
@@ -535,6 +543,8 @@ impl Presence {
         self.sessions.with(from.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
+                // A session that hides from `to` may still have sent it directed presence (RFC 6121 §4.6). `gone` withdraws that
+                // too, so it need not be withdrawn again when the session ends.
                 let is_seen =
                     handle.shows_to(&to.to_jid()) || (gone && handle.has_directed(to.as_str()));
                 let Some(mut presence) = handle.presence().filter(|_| is_seen) else {
@@ -546,6 +556,7 @@ impl Presence {
                 }
                 let presence = presence.rewrite().to(to.clone()).build();
                 if is_remote {
+                    // Store that a remote server has seen this session, so that it gets unavailable presence even after a crash.
                     self.records.note(handle);
                     self.remote_domains.tell(presence.clone());
                 }

@@ -1,4 +1,10 @@
 //! Copies between engines, backups and restores.
+//!
+//! `copy` transfers all rows to a database without accounts, `backup` writes them to an SQLite file, and `restore` reads such a
+//! file into either engine. All three return each table's row count and checksum. Their `progress` callback gets a table's name
+//! and the rows done so far, or `PERMILLE` and the share of the whole work.
+//!
+//! `fill` creates the account alice, with 30 archived messages, the pubsub node `n`, and rows in most other tables.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -342,6 +348,8 @@ async fn an_older_backup_is_restored() {
     s.close().await;
 }
 
+/// Version 0.1 cannot read an exemption in the column `contact_policy`. It is therefore stored in `policy_exempt`, and the old
+/// column must stay empty.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_older_version_reads_an_exemption_as_no_policy() {
     let directory = Directory::new();
@@ -380,6 +388,8 @@ async fn what_postgres_cannot_take_is_named_and_left_out() {
     let old = rusqlite::Connection::open(directory.file("old")).expect("opens");
     let (long, compressible) = (incompressible_text(3000), "a".repeat(3000));
     let alice = "(SELECT id FROM account WHERE localpart = 'alice')";
+    // PostgreSQL rejects the three rows with the long name, and the one with a NUL character. The compressible name fits. The
+    // item `lost` is dropped with its node 99, and is not reported separately. Node 1 is alice's node `n`.
     let written = old.execute_batch(&format!(
         "INSERT INTO private_xml VALUES ({alice}, '{long}', 'notes', '<notes/>'),
              ({alice}, '{compressible}', 'notes', '<notes/>'), ({alice}, 'nul', 'notes', '<notes/>' || char(0));
@@ -405,6 +415,7 @@ async fn what_postgres_cannot_take_is_named_and_left_out() {
             .into_iter()
             .flat_map(|count| count.left_out)
             .collect();
+        // A report starts with the table and the row's key, and shows only the first 60 characters of a long text.
         let start = &long[..60];
         let wanted = [
             format!("private_xml alice@example.org {start}"),
@@ -450,7 +461,7 @@ async fn a_copy_interrupted_beside_a_long_row_resumes() {
         .expect("makes tables")
         .close()
         .await;
-    // A constraint simulates a full disk.
+    // A constraint simulates a full disk. It fails the short row `a`, which is next to the long one.
     let fill_disk = "ALTER TABLE private_xml ADD CONSTRAINT room CHECK (namespace <> 'a')";
     server.sql("eider", fill_disk).expect("adds the constraint");
     let failed = eider_storage::copy(&from, &to, &|_, _| {}).await;
@@ -502,7 +513,8 @@ async fn what_a_server_uses_is_not_copied() {
     copied.expect("copies");
 }
 
-/// Versions up to 547ae08 split words at Unicode combining marks.
+/// Versions up to 547ae08 split words at Unicode combining marks. A search for a word with such a mark must still find the
+/// messages that they have indexed, on both engines.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn words_of_earlier_versions_are_found_with_their_marks() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
@@ -518,6 +530,8 @@ async fn words_of_earlier_versions_are_found_with_their_marks() {
     }
     s.close().await;
     let old = rusqlite::Connection::open(directory.file("old")).expect("opens");
+    // Store the words as those versions did: the pseudo-word `:ID` names the archive, and a mark has become a word break. The
+    // last line empties SQLite's full-text index, so that it is rebuilt from these rows.
     old.execute_batch(&format!(
         "UPDATE message_text SET content = ':{alice} ฉันชอบกินข าวผัด' WHERE message = 1;
          UPDATE message_text SET content = ':{alice} t vi\u{ea}' WHERE message = 2;

@@ -1,8 +1,18 @@
 //! Checks that membership changes are safe and converge while members randomly join, fail and leave.
 //!
-//! A *view* is what the leader knows about all members, and a *step* is the one change that it derives from it. `settle` applies
-//! steps until none is left. `steady` is how long a member has been responding and caught up, and `small_for` is how long there
-//! have been fewer than six members.
+//! A *view* is what the leader knows about all members, and a *step* is the one change that it derives from it. The helpers are
+//! in the parent module: `next` computes the step, `check` asserts its safety rules, `after` applies it, and `settle` repeats
+//! this until no step is left. `view(1, 0)` is a cluster of one voter and no learners, and `ready(zone)` is a healthy member.
+//!
+//! A member is `answering` if it responds to the leader, and `silent` is how long it has not. `live` is what the replicated state
+//! says: `Some(false)` once its process is declared dead. `steady` is how long it has been responding and caught up. `present`
+//! counts the members that respond and are not leaving.
+//!
+//! The voters are spread over as many zones as possible. A cluster grows from one voter to three at three members, and to five at
+//! eight. It returns to three voters when it has had fewer than six members for 600 s; `small_for` is that time.
+//!
+//! Raft changes the voters with two log entries. Between them, the configuration is *joint*: `View::voters` has both the old and
+//! the new set. If the change is interrupted there, the next step must complete it.
 
 use super::*;
 use crate::membership::step::MIN_MEMBERS_TO_KEEP_FIVE;
@@ -36,6 +46,7 @@ impl History {
         all.get(at).map(|id| **id)
     }
 
+    /// Lets a member join, fail, come back, or request or cancel its removal, or makes another voter the leader.
     fn random_event(&mut self) {
         let members = self.view.members.len();
         match self.random.below(10) {
@@ -57,6 +68,7 @@ impl History {
             5..=7 => {
                 if let Some(id) = self.pick_member(|view, id| !view.members[&id].answering) {
                     let seen = self.view.member_mut(id.0);
+                    // A member that was removed permanently cannot come back.
                     let back = !seen.removed;
                     (seen.answering, seen.live) = (back, back.then_some(true));
                 }
@@ -82,6 +94,7 @@ impl History {
                 (seen.steady, seen.silent) = (seen.steady + interval, Duration::ZERO);
             } else {
                 (seen.steady, seen.silent) = (Duration::ZERO, seen.silent + interval);
+                // One interval of silence is enough to be declared dead.
                 seen.live = seen.live.map(|live| live && seen.silent < interval);
             }
         }
@@ -93,7 +106,8 @@ impl History {
         };
     }
 
-    /// Takes one step if there is a leader. A voter change may be interrupted in its joint configuration.
+    /// Takes one step, and leaves a third of the voter changes in their joint configuration. If the leader is not a healthy voter
+    /// with a quorum, this only looks for a member that is, in place of an election.
     fn step(&mut self) {
         if !has_viable_leader(&self.view) {
             let voters: Vec<_> = self.view.members.keys().copied().collect();
@@ -145,6 +159,7 @@ fn random_histories_converge() {
         assert_eq!(converged.next(), Next::Idle, "seed {seed}");
         let present = converged.present(Duration::ZERO, &Rules::default());
         let voters = converged.current_voters().len();
+        // The number of voters depends on the history too: three voters stay if members leave, and five stay for 600 s.
         match present {
             0..=2 => assert!(voters == 1 || voters == 3, "seed {seed}"),
             3..=7 => assert!(voters == 3 || voters == 5, "seed {seed}: {converged:?}"),
@@ -157,6 +172,7 @@ fn random_histories_converge() {
         }
         threes += usize::from(voters == 3);
         fives += usize::from(voters == 5);
+        // No zone may lack a voter while another has two.
         let zones = converged
             .current_voters()
             .iter()
@@ -167,6 +183,7 @@ fn random_histories_converge() {
         let most = all_zones.len().min(converged.current_voters().len());
         assert!(zones.len() >= most, "seed {seed}: {converged:?}");
     }
+    // The histories must have covered both sizes, and interrupted changes.
     assert!(
         threes > 20 && fives > 20 && joints > 200,
         "{threes}, {fives}, {joints}"
