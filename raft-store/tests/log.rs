@@ -1,15 +1,17 @@
 //! Tests what the log stores and refuses on a simulated disk. `damage` tests corruption.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. The helpers take
-//! `id(term, index)`, `entry(term, index, bytes)` and `append_all(term, indexes, bytes)`. `small()` has 8 KiB segments,
-//! 1 KiB frames and a 500-byte cache. Writes are queued until the test runs `jobs`.
+//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. The settings `small()` have 8
+//! KiB segments, 1 KiB frames, and a 500-byte cache for the newest entries (the *tail*).
 //!
-//! A snapshot is *published* once it is durable. A purge only hides entries; their files are deleted when a published
-//! snapshot covers them.
+//! A snapshot is *published* once it is durable. A purge only hides entries, and is not stored; their files are deleted when a
+//! published snapshot covers them. A truncation removes the newest entries, from the given index on.
 //!
-//! `outcome()` returns a slot for a call's result, and the callback that fills it. `member.append(term, index, bytes)` only
-//! queues a write. `append_all`, and the member's own `save_vote` and `truncate`, also run the jobs. `restart` kills and reopens
-//! the log.
+//! The helpers take `id(term, index)`, `entry(term, index, bytes)` and `append_all(term, indexes, bytes)`. `outcome()` returns a
+//! slot for a call's result, and the callback that fills it.
+//!
+//! Writes are queued until the test runs `jobs`, the log's background work, which also prepares the next segment.
+//! `member.append(term, index, bytes)` only queues a write. `append_all`, and the member's own `save_vote` and `truncate`, also
+//! run the jobs. `restart` kills and reopens the log.
 
 #[path = "log/damage.rs"]
 mod damage;
@@ -31,6 +33,7 @@ fn indexes(log: &Log, range: std::ops::Range<u64>, limit_bytes: usize) -> Vec<u6
     read.iter().map(|entry| entry.id.index).collect()
 }
 
+/// The settings for opening a log whose published snapshot ends at this index.
 fn published(index: u64) -> raft_store::log::Settings {
     let mut settings = small();
     settings.published = Some(id(1, index));
@@ -174,6 +177,7 @@ fn files_go_when_a_published_snapshot_covers_them() {
     let member = member.restart(published(100)).expect("it opens");
     let reopened = member.log.log_state();
     assert_eq!(reopened.last, state.last);
+    // The purge up to 150 is forgotten. The log now starts after the last deleted segment, at or before the end of the snapshot.
     let purged = reopened.purged.expect("segments are gone").index;
     assert!((50..=100).contains(&purged), "{purged}");
     assert_eq!(indexes(&member.log, 101..200, usize::MAX).len(), 99);
@@ -228,6 +232,7 @@ fn truncation_of_what_is_still_queued() {
     assert_eq!(member.all(), expected);
 }
 
+/// A purge up to a snapshot that is beyond the log, or that conflicts with it, replaces the whole log once it is published.
 #[test]
 fn start_anew_behind_a_snapshot() {
     for (snapshot_index, what) in [(500, "past the end"), (50, "another id")] {
@@ -239,7 +244,8 @@ fn start_anew_behind_a_snapshot() {
         assert_eq!(member.log.log_state().last, Some(snapshot), "{what}");
         let early = member.append(9, snapshot_index + 1, 10);
         assert!(matches!(early, Err(Error::Unpublished(_))), "{what}");
-        // Not published: a power cut now must leave the old log.
+        // The snapshot is not published yet, so a power cut now must leave the old log. A copy of the disk shows what would
+        // remain.
         member.jobs.run();
         let old = Member::open(&member.disk.copy(), small()).expect("it opens");
         assert_eq!(old.all().len(), 100, "{what}");
@@ -280,6 +286,7 @@ fn opening_meets_the_published_snapshot() {
     assert!(member.all().is_empty());
 }
 
+/// A log does not open if it should exist but is missing, if it is another member's, or if a frame would not fit in a segment.
 #[test]
 fn a_log_that_should_be_there_is_missed() {
     let mut settings = small();
@@ -323,6 +330,7 @@ fn calls_over_the_limit_are_refused() {
     assert!(is_durable(&empty));
 }
 
+/// After a failed write or sync, the log rejects all further writes.
 #[test]
 fn a_failing_sync_poisons() {
     for fault in [Fault::FailedSync, Fault::ShortWrite, Fault::Refused] {
@@ -344,6 +352,7 @@ fn a_failing_sync_poisons() {
         let disk = member.kill();
         disk.power_cut();
         let left = open(&disk).all().len();
+        // The three durable entries must remain. The two that failed may or may not have reached the disk.
         assert!((3..=5).contains(&left), "{fault:?}: {left}");
     }
 }
@@ -380,6 +389,7 @@ fn a_killed_writer_tells_who_waits() {
     assert!(member.append(1, 1, 50).is_err());
 }
 
+/// The end of each segment is reserved for votes, so they can still be saved when there is no space for another segment.
 #[test]
 fn votes_fit_on_a_full_disk() {
     let disk = disk(1);
@@ -407,6 +417,7 @@ fn votes_fit_on_a_full_disk() {
     disk.set_capacity_bytes(1 << 20);
     member.jobs.run();
     member.append_all(1, next..next + 100, 100);
+    // An existing log opens on a full disk, but a new one cannot be created there.
     let none = Member::open(&support::disk(2), small()).expect("there was space");
     none.disk.set_capacity_bytes(100);
     assert!(Member::open(&none.disk, small()).is_ok());

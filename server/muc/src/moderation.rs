@@ -1,5 +1,9 @@
 //! XEP-0424, XEP-0425: retraction of messages by their sender or by a moderator. A tombstone replaces the message, both in the
 //! archive and in the history that is sent on joining.
+//!
+//! `Room` has the room's state and does no I/O, so it only turns a request into a `Retraction`. The room's `Task` then looks the
+//! message up, checks the sender's right to retract it, and builds a `Redaction`: the tombstones for the message and its
+//! corrections. It commits them together with the announcement for the occupants, and updates the history once they are stored.
 
 use eider_base::errors::storage_error;
 use eider_base::tasks;
@@ -189,6 +193,8 @@ impl Room {
 
 impl Task {
     /// Retracts a message and its corrections. The tombstones and the announcement are committed together, before the broadcast.
+    /// `done` tells whoever queued the request that it has been handled; it is passed on to the commit unless the request is
+    /// refused.
     pub(crate) async fn retract(
         &mut self,
         retraction: Retraction,
@@ -257,7 +263,9 @@ impl Task {
         };
         let account = &retraction.input.from.bare;
         let own = room.occupant_id(account);
-        // The archive row is checked first, because the sender's occupant id may have changed since the message was sent.
+        // The archive row's `peer` is the sender's account. It is checked first, because occupant ids change when the room starts
+        // or stops showing real JIDs. A message without a row can only be recognised by its `occupant-id` element, which `own` is
+        // in serialised form.
         let is_own = row.as_ref().is_some_and(|row| row.peer == account.as_str())
             || message
                 .children()
@@ -353,6 +361,7 @@ async fn answer_moderator(
     if let Some(answer) = answer {
         delivery::answer(&input.from, answer);
     }
+    // The moderator has an answer, so the request is handled even if the commit failed. 0 means that the IQ has no archive row.
     if let Some(handled) = handled {
         let _ = handled.send(Ok(0));
     }

@@ -3,6 +3,13 @@
 //! Each change stores an event in the database. A node's events are sent in order, one page of subscribers at a time, and the
 //! progress is stored after each page, so a crash at worst repeats one page. Access is checked again for each subscriber, and a
 //! subscription that is no longer allowed is removed.
+//!
+//! Subscribers are notified in the order of their JIDs. In an event's `Progress`, `up_to` and all JIDs before it have been
+//! notified. It also lists any later JIDs that were notified while an earlier one waited for a retry. Storing `None` as the
+//! progress completes the event.
+//!
+//! A `Recipient` is one subscription, either to the node or to a collection above it. A JID can have several, and then gets one
+//! notification for all of them, as one `Addressee`.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +31,8 @@ use crate::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
 const CONCURRENT_CHECKS: usize = 256;
-/// The maximum attempts to notify a subscriber. If the database is unavailable after the last attempt, the count restarts.
+/// The maximum attempts to notify a subscriber. If the database is unavailable after the last attempt, the count restarts, so
+/// that an outage does not make the server give up.
 const ATTEMPTS_MAX: usize = 600;
 
 /// Delivers notifications to subscribers.
@@ -100,7 +108,8 @@ impl EventContext<'_> {
     }
 }
 
-/// The value of [`EventContext::admits_all`] for a node.
+/// The value of [`EventContext::admits_all`] for a node: whether a subscriber without any other relation to the node would stay
+/// subscribed. If access depends on a roster, each subscriber needs a check anyway.
 fn admits_all(config: &NodeConfig) -> bool {
     let subscription = SubscriptionState::Subscribed;
     let stranger = Rights {
@@ -171,6 +180,7 @@ impl Engine {
         let remaining = self
             .notify_with_retries(&context, &page, &progress, notifier, token)
             .await;
+        // Add the page to the progress, except the subscribers who remain because the retries were interrupted.
         let new_progress = progress.after(page.iter().map(Recipient::jid), &remaining);
         let is_done = is_last && remaining.is_empty();
         if is_done || new_progress != event.progress {
@@ -192,6 +202,7 @@ impl Engine {
     ) -> BTreeSet<&'p str> {
         let mut remaining: Vec<&'p [Recipient]> =
             page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        // Skip the subscribers who were notified before an interruption.
         remaining.retain(|subscriptions| !progress.includes(subscriptions[0].jid()));
         let mut attempts = 0;
         while attempts < ATTEMPTS_MAX {
@@ -300,6 +311,7 @@ impl Engine {
                         .await?
                 }
             };
+            // A subscription that duplicates an earlier one of the same JID is not listed again.
             let is_repeated = matching
                 .iter()
                 .any(|earlier| is_duplicate(&earlier.subscription, &recipient.subscription));

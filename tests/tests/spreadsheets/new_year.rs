@@ -15,7 +15,9 @@ const FIRST_YEAR: &str = "5a: a b c d head teacher; 6a: e f g; Staff: teacher";
 /// `d` and `g` repeat their year, `n`, `o` and `p` arrive, and `e` and `f` leave.
 const SECOND_YEAR: &str = "5a: d n o p; 6a: a b c g";
 
-/// Imports classes that are written as `5a: anna bob; 6a: carl`. `heading` is that of the people's column.
+/// Imports classes that are written as `5a: anna bob; 6a: carl`, where each word is one person. `heading` is that of the people's
+/// column: with `User` the words are user names, and with `Name` they are personal names, from which the import derives
+/// addresses.
 async fn import(server: &Server, heading: &str, classes: &str, options: &str) -> Result<String> {
     let mut people = std::collections::BTreeMap::<&str, Vec<&str>>::new();
     for (class, members) in classes.split("; ").filter_map(|one| one.split_once(": ")) {
@@ -66,6 +68,7 @@ async fn school() -> Result<Server> {
 
 #[tokio::test]
 async fn classes_move_up_with_their_rooms_also_after_an_interruption() -> Result<()> {
+    // These commands imitate the first steps of an import that was then interrupted. `done` is the number of steps that it made.
     let first_steps = [
         "user disable e@localhost",
         "user disable f@localhost",
@@ -77,16 +80,19 @@ async fn classes_move_up_with_their_rooms_also_after_an_interruption() -> Result
             group(&server, "5a")?["room"].take(),
             group(&server, "6a")?["room"].take(),
         ];
+        // Without `--match-groups`, the import would only add members, so it warns that the list looks like a new year.
         let added = import(&server, "User", SECOND_YEAR, "--dry-run --json").await?;
         ensure!(added.contains("new year"), "{added}");
         for step in &first_steps[..done] {
             run(&server, step).await?;
         }
         let matched = import(&server, "User", SECOND_YEAR, &format!("{ALL} --json")).await?;
+        // The import warns that one member, the teacher, is not in the list but stays enabled and in the class.
         ensure!(matched.contains("1, such as teacher@"), "{matched}");
         assert_eq!(members(&server, "5a")?, "d n o p");
         assert_eq!(members(&server, "6a")?, "a b c g head teacher");
         assert_eq!(disabled(&server)?, "e f");
+        // The old 5a has taken its room along, and the new 5a has a new room. Repeating the import changes nothing.
         assert_eq!(group(&server, "6a")?["room"], rooms[0]);
         ensure!(!rooms.contains(&group(&server, "5a")?["room"]));
         let before = export(&server).await?;
@@ -100,6 +106,8 @@ async fn classes_move_up_with_their_rooms_also_after_an_interruption() -> Result
 async fn only_what_is_confirmed_is_changed() -> Result<()> {
     let server = school().await?;
     let before = export(&server).await?;
+    // Each of these is refused. Something must be confirmed; 5a can become 6a only if 6a gives up its name; and neither an
+    // administrator nor a listed person can be a leaver.
     for (options, expected) in [
         ("", "--confirm-proposed"),
         ("--confirm-group 5a", "the change of 6a is confirmed too"),
@@ -118,6 +126,7 @@ async fn only_what_is_confirmed_is_changed() -> Result<()> {
         ensure!(error.to_string().contains(expected), "{error}");
     }
     assert_eq!(export(&server).await?, before);
+    // Only leavers are confirmed, so no class changes. The name of a group that the list lacks stands for its members.
     import(
         &server,
         "User",
@@ -128,6 +137,8 @@ async fn only_what_is_confirmed_is_changed() -> Result<()> {
     assert_eq!(disabled(&server)?, "e teacher");
     assert_eq!(members(&server, "5a")?, "a b c d head teacher");
     assert_eq!(members(&server, "6a")?, "e f g");
+    // The list moves only `g` out of 6a. At the second import, 6a has no listed member left, like Staff above. The same
+    // confirmation must not then disable `f`.
     for _ in 0..2 {
         import(
             &server,
@@ -153,6 +164,7 @@ async fn groups_can_exchange_their_names_and_merged_classes_get_a_new_room() -> 
     import(&server, "User", "y: a b; x: c d", ALL).await?;
     assert_eq!(group(&server, "y")?["room"], rooms[0]);
     assert_eq!(members(&server, "x")?, "c d");
+    // Neither old group continues as `z`, because the other's members would get its room's history.
     import(&server, "User", "z: a b c d", ALL).await?;
     ensure!(!rooms.contains(&group(&server, "z")?["room"]));
     Ok(())
@@ -162,8 +174,10 @@ async fn groups_can_exchange_their_names_and_merged_classes_get_a_new_room() -> 
 async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     import(&server, "Name", "5a: Al Bo; 6a: Cy Di", "").await?;
+    // The Cy in the new 5a may be a newcomer with the same name as the Cy of the old 6a, so the import is refused.
     let refused = import(&server, "Name", "5a: Cy Ed; 6a: Al Bo", ALL).await;
     ensure!(refused.is_err_and(|error| error.to_string().contains("such as cy@localhost")));
+    // With a user name of their own, the newcomer gets a new account, and the old one is disabled.
     import_with(
         &server,
         b"User,Name,Class\ncy2,Cy,5a\n,Ed,5a\n,Al,6a\n,Bo,6a",
@@ -171,11 +185,13 @@ async fn a_name_alone_gives_nobody_the_account_of_a_leaver() -> Result<()> {
     )
     .await?;
     assert_eq!(disabled(&server)?, "cy di");
+    // A row whose derived address belongs to a disabled account is skipped.
     let later = import(&server, "Name", "5a: Di", "").await?;
     ensure!(
         later.contains("Changed: 0.") && later.contains("Skipped rows: 1."),
         "{later}"
     );
+    // Ed changes class, and could be a namesake too. `--confirm-names` says that it is the same person.
     import(
         &server,
         "Name",

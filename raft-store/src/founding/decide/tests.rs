@@ -1,7 +1,15 @@
 //! Checks the founding decision for every combination of inputs with three clusters and two members.
 //!
-//! The decision is whether a starting member founds (creates) a cluster, joins one or waits. The *row* is the shared record that
-//! names the cluster and its founder, and a *claim* is an attempt to insert it.
+//! The decision is whether a starting member founds (creates) a cluster, joins one or waits. A member that already has a log
+//! *resumes* its cluster, and one that needs an operator *refuses* to start.
+//!
+//! The *row* is the shared record that names the cluster and its founder, and a *claim* is an attempt to insert it. `Read` and
+//! `Missing` are results of a read, which may be stale. `Confirmed` is the result of a claim, which is authoritative, and
+//! `Unknown` means that the request failed. `Claim(None)` claims with a new cluster ID.
+//!
+//! A `View` is what the member knows. `choice` is the cluster that it saved in its identity file, with whether it meant to found
+//! or to join it. `peer_clusters` are the clusters for which its peers have a log. `tried_all` means that it has asked at every
+//! known address, and `may_found` that its settings let it found a cluster if there is no row.
 
 use super::*;
 
@@ -30,6 +38,7 @@ fn saved_choices() -> Vec<Option<ClusterChoice>> {
     all
 }
 
+/// All sets of the three clusters.
 fn subsets() -> impl Iterator<Item = BTreeSet<ClusterId>> {
     (0..8).map(|bits| {
         let inside = CLUSTERS.iter().enumerate();
@@ -84,6 +93,8 @@ fn is_safe(view: &View, decision: &Decision) -> bool {
             });
             view.log_empty && view.row == named && view.peer_clusters.is_empty() && view.tried_all
         }
+        // A member may repeat its own claim. Without a row it needs permission, must not have started to join a cluster, and must
+        // reuse the ID of an earlier claim.
         Decision::Claim(uuid) => {
             let allowed = match row {
                 Some(row) => row.founder == ME && *uuid == Some(row.uuid),
@@ -96,6 +107,8 @@ fn is_safe(view: &View, decision: &Decision) -> bool {
             };
             view.log_empty && view.peer_clusters.is_empty() && view.tried_all && allowed
         }
+        // A member joins only a cluster that a peer has, and that the row does not contradict. If the row is unknown, it can only
+        // continue with a cluster that it chose earlier.
         Decision::Join(uuid) => {
             let named = row.is_none_or(|row| row.uuid == *uuid && row.founder != ME);
             let already_chosen = view.choice.map(|saved| saved.cluster) == Some(*uuid);
@@ -104,6 +117,7 @@ fn is_safe(view: &View, decision: &Decision) -> bool {
         }
         Decision::Wait(_) => view.log_empty,
         Decision::Refuse(Reason::NoIdentity) => !view.log_empty && view.choice.is_none(),
+        // `RolledBack` means that the cluster which this member founded is running, although its own log is empty.
         Decision::Refuse(Reason::RolledBack(uuid)) => {
             view.log_empty && view.peer_clusters.contains(uuid)
         }
@@ -204,6 +218,9 @@ fn a_log_never_changes_its_cluster() {
         view.row = row;
         assert_eq!(decide(&view), Decision::Resume(uuid));
     }
+    // `assess` decides what a member with a log does about the row. Any member notices if the row names another cluster. Only the
+    // leader writes: it creates a missing row, and *retires* the founder by replacing it with `NOBODY`. That keeps a founder
+    // whose directory is restored to an empty state from founding the same cluster again.
     let row = |uuid, founder| Some(Founding { uuid, founder });
     let completed = Founding {
         uuid,
@@ -223,6 +240,8 @@ fn a_log_never_changes_its_cluster() {
     assert_eq!(assess(uuid, row(uuid, ME), false), Assessment::Fine);
 }
 
+/// The founder's directory was restored from before its first log entry, and its cluster is still running. Unless the row names
+/// another cluster or founder, the member refuses to start, or waits if it cannot read the row.
 #[test]
 fn a_directory_set_back_founds_nothing_again() {
     let mut view = empty();

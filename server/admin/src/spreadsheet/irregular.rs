@@ -1,4 +1,8 @@
-//! The rows that are not simply one person each: footers, disabled people, and those below a merged cell.
+//! Handles the rows that are not simply one person each: footers, disabled people, and those below a merged cell.
+//!
+//! A `Table` has the header and the rows that are not empty, each with its line number in the file. `filled` returns the cells of
+//! a row that are not empty. The `Layout` says what the columns mean: `used` lists those that the import reads, each with its
+//! index, and `find` returns the index of one.
 
 use std::collections::HashSet;
 
@@ -23,10 +27,12 @@ pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet
                 && (row.line - line > at - last
                     || (first.contains(' ') && first.contains(char::is_numeric)))
         });
+        // A repeated header has the headings again in all columns that are used.
         let is_header = layout
             .used
             .iter()
             .all(|one| row.cell(one.index) == header.cell(one.index));
+        // A row with an unclosed quotation mark has swallowed the following lines, so it must not be dropped as a note.
         if !row.is_unclosed && (is_footer || is_header || is_note(&row, layout)) {
             sheet.skip(row.line, format!("{first:?} is not a person"));
         } else {
@@ -42,6 +48,7 @@ fn is_note(row: &Row, layout: &Layout) -> bool {
     let is_amount =
         |cell: &str| cell.starts_with(char::is_numeric) || !cell.contains(char::is_alphabetic);
     let has_only = |test: &dyn Fn(&str) -> bool| row.filled().all(|cell| test(cell));
+    // A row that starts with a label is a note if its other cells are labels or amounts too. `TOTALS` has words such as "Total".
     if row
         .filled()
         .next()
@@ -70,7 +77,8 @@ pub(super) fn fill_down(table: &mut Table, layout: &Layout) {
             if cell.is_empty() {
                 cell.clone_from(&above);
             } else {
-                // Only a valid group name is copied. An invalid one is reported in its own row, and could be very long.
+                // `value` cleans the cell, and rejects one that the spreadsheet has damaged. Only a valid group name is copied.
+                // An invalid one is reported in its own row, and could be very long.
                 above = super::value(cell)
                     .ok()
                     .filter(|name| groups::is_name(name))
@@ -96,6 +104,7 @@ pub(super) fn why_disabled(row: &Row, layout: &Layout) -> Option<String> {
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
     let Table { header, rows } = table;
     let mut all = Vec::new();
+    // If no heading is recognised, the file may have no header, and its first person would be lost.
     if header
         .filled()
         .all(|cell| vocabulary::heading(cell).is_none())
@@ -120,6 +129,7 @@ pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
             all.push(format!("line {line} has no {heading:?}; if that column had merged cells, use the option \"fill down\""));
         }
     }
+    // If at least half of the rows have several cells, a row with only one may be a title or a note.
     if table.mostly(|row| row.filled().count() > 1) {
         for row in rows
             .iter()
@@ -132,6 +142,7 @@ pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
             ));
         }
     }
+    // Each unknown status is reported once. `is_disabled` returns `None` for a word that it does not know.
     let mut unknown = HashSet::new();
     for status in layout.used.iter().filter(|one| one.column.is_status()) {
         for row in rows {

@@ -3,6 +3,10 @@
 //!
 //! A `Person` is a user as the source describes them, and a `Fault` is a failure to get an answer. An account is bound to its
 //! person's permanent id in the source, called its *subject*, so that a later holder of the same name cannot claim it.
+//!
+//! A source may know a person under several names. Only the real name gets an account; the others are *aliases*. `find` looks a
+//! name up in the source, and treats an alias as absent. Its result is `CannotTell` if the source cannot look names up.
+//! `source.unknown` remembers the names that recent lookups did not find, and limits how many of them a sender may try.
 
 mod active;
 pub mod admins;
@@ -227,6 +231,7 @@ impl SourcedAccounts {
         Ok(())
     }
 
+    /// Applies a change to an account, at its home member in a cluster, and logs it.
     async fn change(&self, account: &BareJid, change: Change) -> Result<(), Error> {
         let (config, what) = (self.config.borrow().clone(), change.done());
         self.changes
@@ -242,7 +247,7 @@ impl SourcedAccounts {
     }
 
     /// Returns the account of a person whom the source has authenticated, and creates or enables it if necessary. `login` is the
-    /// account, if it exists.
+    /// account, if it exists. Fails with `Exists` if the account belongs to another person.
     async fn admit(
         &self,
         account: &BareJid,
@@ -267,6 +272,7 @@ impl SourcedAccounts {
                 person = found_person;
             }
         }
+        // `claim` checks that the account is bound to this person, and binds it if it has no subject yet.
         let is_own = self
             .claim(login.id, &login.status, source.kind, &person)
             .await;
@@ -274,6 +280,7 @@ impl SourcedAccounts {
             tracing::warn!(%account, "login refused: {MISMATCH}");
             return Err(Error::Exists(account.to_string()));
         }
+        // Copy the person's changed details from the source. A failure is only logged, and does not prevent the login.
         self.copy_details(&source, account, login.id, &person).await;
         let updates = activation_updates(&login.status, stored_kind(source.kind));
         if updates.is_empty() {
@@ -291,6 +298,8 @@ impl SourceAccounts for SourcedAccounts {
         &self.sources
     }
 
+    /// Asks the source whether an account is still allowed, at a login in which the source had no part, such as one with a device
+    /// password. If the source gives no answer, `login` stays unchanged, so that devices keep working during an outage.
     fn confirm<'a>(
         &'a self,
         account: &'a BareJid,
@@ -310,6 +319,7 @@ impl SourceAccounts for SourcedAccounts {
         person: &'a Person,
     ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>> {
         Box::pin(async move {
+            // A login under an alias is refused with the real name, which the user must use instead.
             let real_name = self.real_name(account, person).await;
             if let Some(name) = real_name.map_err(|fault| NoAccount::Unavailable(fault.0))? {
                 return Err(NoAccount::Alias(name));

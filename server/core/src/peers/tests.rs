@@ -1,7 +1,9 @@
 //! Tests of the real [`Peers`] over in-memory connections, including a seeded simulation.
 //!
 //! A *slot* is a group of accounts and rooms, and its *home* is the member process (`Run`) that serves it. A home *closes* a slot
-//! before it moves; messages for a closed slot wait.
+//! before it moves; messages for a closed slot wait in the sender's queue for that slot, its *gate*. A message's *author* is the
+//! account or room on whose behalf it is sent. Before a slot moves, its home *flushes* the messages of that slot's authors: it
+//! waits until their receivers have accepted them, so that later messages from the new home cannot overtake them.
 //!
 //! In the simulation, homes start, fail, freeze and lose their connections, and each learns of changes late. The test assigns the
 //! slots itself, with the same order of steps as `cluster/src/rebalancer.rs`.
@@ -29,11 +31,13 @@ use super::*;
 
 const SLOTS: u16 = 4;
 const MEMBERS: usize = 3;
+/// The number of random events in one simulation: crashes, broken connections, freezes and moves of a slot.
 const FAULTS: usize = 12;
 
 #[derive(Default)]
 struct State {
     random: u64,
+    /// The true assignment of slots to runs. Each home has its own copy, which lags behind.
     table: View,
     homes: BTreeMap<Run, Arc<Home>>,
     /// The run that may write in each slot.
@@ -49,6 +53,7 @@ struct State {
 #[derive(Default)]
 struct World {
     state: Mutex<State>,
+    /// Announces each change of the table.
     revision: watch::Sender<u64>,
 }
 
@@ -187,7 +192,8 @@ impl Home {
         served.remove(&slot);
     }
 
-    /// Sends numbered messages as a session does, using the local shortcut when it may.
+    /// Sends numbered messages as a session does. If `enter_slot` succeeds, the slot is served here and no earlier message for it
+    /// is waiting, so the message is handled directly.
     async fn send_messages(self: Arc<Self>, stop: CancellationToken) {
         for number in (1..).take_while(|_| !stop.is_cancelled() && !self.dead.is_cancelled()) {
             let slot = slots()
@@ -212,6 +218,8 @@ impl Home {
         }
     }
 
+    /// Records a violation if this home may not write in the slot, or if it gets an old number that is not marked as repeated.
+    /// The latter detects both duplicates and a wrong order. Messages from or at a killed run are not checked.
     fn record_handled(&self, sender: Run, slot: Slot, number: u64, is_repeated: bool) {
         let mut state = self.world.state.lock();
         if self.dead.is_cancelled() || !state.homes.contains_key(&sender) {
@@ -283,6 +291,7 @@ async fn simulate(seed: u64) -> u32 {
             }
             // All connections break.
             1 => std::mem::take(&mut world.state.lock().connections).cancel(),
+            // A home freezes: it applies no changes of the table for a while.
             2 => {
                 let _frozen = home.served.lock().await;
                 world.random_sleep(400).await;
@@ -343,6 +352,9 @@ fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
     Stanza::parse_stored(format!("<presence from='{name}'/>").into()).expect("a stanza")
 }
 
+/// Two homes move their slots at the same time, and each sends messages to the other's closed slot, where they are not accepted.
+/// If a flush waited for all of them, each home would wait for the other. `flush_slots` returns the slots whose authors still
+/// have messages waiting.
 #[tokio::test(start_paused = true)]
 async fn concurrent_moves_wait_only_for_messages_from_the_moving_slots() {
     let (_world, [one, other]) = two_homes().await;
@@ -354,6 +366,8 @@ async fn concurrent_moves_wait_only_for_messages_from_the_moving_slots() {
         let from_staying_slot = presence(peers, |slot| slot != *own);
         let from_moving_slot = presence(peers, |slot| slot == *own);
         peers.send(*closed, &subscription(from_staying_slot), drop);
+        // A `Subscription` has its sender as its author. `Arrived` is a remote server's stanza, so it has none, whatever its
+        // sender.
         let (stanza, doubt) = (from_moving_slot.clone(), None);
         peers.send(*closed, &messages::Arrived { stanza, doubt }, drop);
         let began = Instant::now();
@@ -369,12 +383,15 @@ async fn work_in_one_slot_does_not_keep_another_open() {
     let (world, [(peers, busy), (_, idle)]) = two_homes().await;
     world.change_table(|table| table.homes[idle.index()] = 1);
     peers.until(|view| view.home(idle) == 1).await;
+    // A guard stands for work in progress, which keeps its slot from closing. `close` returns the slots that did close.
     let _guard = peers.try_guard_slot(busy).expect("it is served");
     let closed = peers.close(&Slots::from([busy, idle]), TIMEOUT).await;
     assert_eq!(closed, Slots::from([idle]));
     assert!(peers.keeps(busy) && !peers.keeps(idle));
 }
 
+/// The message is for the closed slot, so it gets no answer. `handled` normally waits for one until `SHORT_TIMEOUT`. It must not
+/// wait if the author's own slot is closed, because that would delay the move.
 #[tokio::test(start_paused = true)]
 async fn a_sender_in_a_closed_slot_does_not_wait_for_answers() {
     let (_world, [(peers, own), _]) = two_homes().await;
@@ -387,6 +404,8 @@ async fn a_sender_in_a_closed_slot_does_not_wait_for_answers() {
     }
 }
 
+/// `Kick` is an ordinary request, and times out while its slot is closed. A subscription and a directed presence have no timeout,
+/// because nothing else would repair their loss.
 #[tokio::test(start_paused = true)]
 async fn presence_outlasts_an_outage_in_which_requests_time_out() {
     let (_world, [(peers, _), (other, slot)]) = two_homes().await;
@@ -398,6 +417,7 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
     let mut reply = peers.ask(slot, &messages::Directed { to, stanza }).reply;
     assert!(request.get().await.is_none());
     tokio::time::sleep(Duration::from_secs(600)).await;
+    // A timeout would have produced a reply. There is none, and both messages are still waiting in the gate.
     assert!(reply.try_recv().is_err(), "the presence has timed out");
     assert!(
         subscribed.try_recv().is_err(),
@@ -419,6 +439,8 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
 #[tokio::test(start_paused = true)]
 async fn nothing_waits_for_a_home_once_the_cluster_is_abandoned() {
     let (_world, [(peers, _), (other, slot)]) = two_homes().await;
+    // After `end`, the other home accepts nothing. `abandon` says that the whole cluster is stopping: new messages fail at once,
+    // and waiting ones at the next periodic check.
     other.end();
     let (began, request) = (Instant::now(), subscription(presence(&peers, |_| true)));
     let waiting = peers.ask(slot, &request);
@@ -434,6 +456,7 @@ struct Newer;
 
 impl Encode for Newer {
     fn encode(&self) -> Bytes {
+        // No message of this version has the number 1000.
         messages::encode(&(1000_u32, "a field")).into()
     }
 }

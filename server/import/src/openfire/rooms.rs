@@ -1,4 +1,9 @@
 //! Reads Openfire's rooms with their configuration and affiliations.
+//!
+//! Rows refer to each other by ids, so a first pass over the dump has saved the needed ones in `held`, by table and key.
+//! `ofmucroom` maps a room's id to its service's id and its name, `ofmucservice` a service's id to its subdomain, and
+//! `ofgroupuser` a group to its members. `held_values` returns the first value of each row under a key. An error that is only a
+//! text skips the current row, and is reported as the reason.
 
 use eider_xmpp::ns;
 
@@ -23,6 +28,7 @@ const OPENFIRE_FIELDS: [(&str, &str); 3] = [
 ];
 
 impl Reader<'_> {
+    /// Converts a row of `ofMucRoom`. Its settings become the fields of a room's configuration form (XEP-0045).
     pub(super) fn room(&mut self, row: &Row) -> Outcome {
         let owner = self.room_in(row.text("serviceid")?, row.text("name")?)?;
         let mut config = Fields::new();
@@ -55,6 +61,7 @@ impl Reader<'_> {
             }],
         );
         set("allowpm", &[private_messages(row)?]);
+        // 0 means no limit.
         if let limit @ 1.. = row.integer("maxusers")? {
             set("maxusers", &[&limit.to_string()]);
         }
@@ -64,6 +71,7 @@ impl Reader<'_> {
             .into_iter()
             .filter_map(|(bit, role)| (bits & bit != 0).then_some(role));
         set("presencebroadcast", &roles.collect::<Vec<_>>());
+        // A room that is not locked has the date 0, which `time` reads as `None`. A locked room must not become open to everyone.
         if time(row, "lockeddate")?.is_some() {
             set("membersonly", &flag(true));
             self.warn(&format!(
@@ -87,6 +95,7 @@ impl Reader<'_> {
     pub(super) fn affiliation(&mut self, row: &Row) -> Outcome {
         let owner = self.room_with_id(row.text("roomid")?)?;
         let jid = row.text("jid")?;
+        // The numbers are Openfire's codes. A rank is a text, because `held` stores only texts.
         let (rank, affiliation) = match row.optional_integer("affiliation")? {
             Some(10) => ("1", "owner"),
             Some(20) => ("2", "admin"),
@@ -98,7 +107,8 @@ impl Reader<'_> {
             Some(group) => (self.group_jids(&group)?, None),
             None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
         };
-        // The buffer `ranks` has the affiliations that were emitted so far. A later record replaces an earlier one.
+        // Under the name `ranks`, `held` also has the ranks that were emitted so far for each room and user. A later record
+        // replaces an earlier one in the import, so a weaker affiliation must not be emitted after a stronger one.
         for jid in jids {
             // Through groups, one user can have several affiliations. The lowest `rank` wins. An equal one is emitted again only
             // if it adds a nickname.
@@ -123,6 +133,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// The addresses of a group's members. Openfire stores local members without their domain.
     fn group_jids(&mut self, group: &str) -> Result<Vec<String>, Failure> {
         self.warn(&format!(
             "the room affiliation of the group {group} is given to its current members"

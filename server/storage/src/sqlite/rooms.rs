@@ -1,4 +1,15 @@
-//! Rooms on SQLite.
+//! Rooms on SQLite. The trait `Rooms` documents the calls.
+//!
+//! A room is named by its *service* and its *name*, the domain and the localpart of its address. It owns an archive as an account
+//! does, so its id is an `AccountId`. The `events` of a change are for hooks, and are stored in the same transaction.
+//!
+//! `room_affiliation` has a row for each JID with an affiliation, a reserved nickname, hats (XEP-0317) or a subscription
+//! (MUC/Sub). `since` is the archive position at which the JID became a member or subscriber. `nodes` has a bit for each kind of
+//! subscribed event, and is null without a subscription. `subscribed_after` is the position at which the subscription to messages
+//! began, and `delivered` the position up to which the subscriber has received them.
+//!
+//! `room_occupant` has the occupants at the time the server stopped. `room_gone` reserves the names of destroyed rooms for a
+//! while. It has no column for the owner who destroyed the room and may use its name again, so that owner is stored in `meta`.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
@@ -27,7 +38,7 @@ fn record(row: &Row<'_>) -> rusqlite::Result<RoomRecord> {
     })
 }
 
-/// Reads the columns from `first` on.
+/// Reads `jid`, `affiliation`, `nick`, `reason`, `hats`, `since`, `nodes` and `subscribed_after`, from the column `first` on.
 fn affiliation(row: &Row<'_>, first: usize) -> rusqlite::Result<RoomAffiliation> {
     let nodes: Option<i64> = row.get(first + 6)?;
     let after = Position(row.get(first + 7)?);
@@ -42,6 +53,8 @@ fn affiliation(row: &Row<'_>, first: usize) -> rusqlite::Result<RoomAffiliation>
     })
 }
 
+/// Reads a row of the `memberships` statement: the room, the affiliation, the room's address, the newest position of its archive,
+/// the newest position that retention has deleted, and `delivered`.
 fn membership(row: &Row<'_>) -> rusqlite::Result<RoomMembership> {
     Ok(RoomMembership {
         room: record(row)?,
@@ -64,6 +77,7 @@ fn occupant(row: &Row<'_>) -> rusqlite::Result<RoomOccupant> {
     })
 }
 
+/// Reads a reservation. `with_owner` takes the owner from the value in `meta`, unless that belongs to an earlier reservation.
 fn gone(row: &Row<'_>) -> rusqlite::Result<RoomGone> {
     let gone = RoomGone {
         until: Timestamp(row.get(0)?),
@@ -97,6 +111,7 @@ fn find(
     Ok(Some(RoomFound::Room(room, affiliations, occupants)))
 }
 
+/// Stores the row of one JID, or deletes it if it has no affiliation, nickname, hats or subscription left.
 fn affiliate(connection: &Connection, room: i64, new: &RoomAffiliation) -> Result<(), Error> {
     if new.is_none() {
         let sql = "DELETE FROM room_affiliation WHERE room = ?1 AND jid = ?2";
@@ -141,7 +156,7 @@ fn create(
 ) -> Result<AccountId, Error> {
     let sql = "SELECT count(*) FROM room_affiliation a JOIN room r ON r.id = a.room
                WHERE a.jid = ?1 AND a.affiliation = 'owner' AND r.service = ?2";
-    // An administrator has no limit, and may give one owner any number of rooms.
+    // `u32::MAX` means no limit, so nothing is counted. An administrator may give one owner any number of rooms.
     let owned: Option<u32> = match rooms_max {
         u32::MAX => None,
         _ => optional(connection, sql, [owner, service], |row| row.get(0))?,
@@ -352,6 +367,7 @@ impl Rooms for Sqlite {
         self.write(move |connection| {
             let sql = "DELETE FROM room_occupant WHERE room = ?1";
             execute(connection, sql, [room.0])?;
+            // Selecting the id from `room` inserts nothing if the room has been destroyed meanwhile.
             let sql = "INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
                        SELECT id, ?2, ?3, ?4, ?5, ?6, ?7 FROM room WHERE id = ?1";
             for new in &occupants {
@@ -425,12 +441,14 @@ impl Rooms for Sqlite {
         let (jid, after) = (jid.to_owned(), after.to_owned());
         self.read(move |c| {
             let values = params![jid, only_subscribed, after, limit];
+            // Both engines share this statement, apart from the expression for the newest position of the room `r`.
             let sql = memberships("(SELECT max(pos) FROM archive WHERE owner = r.id)");
             all(c, &sql, values, membership)
         })
         .await
     }
 
+    /// The position just before the room's newest `count` messages, or `after` if that is later.
     async fn room_replay_start(
         &self,
         room: AccountId,
@@ -459,6 +477,7 @@ impl Rooms for Sqlite {
         .await
     }
 
+    /// The rooms in which `jid` is an owner, admin or member, and nobody else is.
     async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error> {
         let (service, jid) = (service.to_owned(), jid.to_owned());
         let sql = format!(

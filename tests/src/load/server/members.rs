@@ -1,4 +1,8 @@
 //! Members of a cluster under load, on one PostgreSQL with durable commits.
+//!
+//! The `Site` has the directory and the keys that all measurements share, and a `Plan` describes the host and the accounts that
+//! one of them needs. `Cluster::plan` prepares the members without starting them, so that the accounts can first be written
+//! straight into the database.
 
 use std::ops::Range;
 use std::path::Path;
@@ -32,6 +36,7 @@ fn configuration(plan: &Plan, options: &str) -> String {
 fn plan_of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Cluster> {
     let cluster = block_in_place(|| {
         let database = Arc::new(Postgres::start(&SETTINGS)?);
+        // Flush all new files now, or the kernel would write them during a measurement.
         rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
         Cluster::plan(database, MEMBERS, &configuration(plan, ""))
     })?;
@@ -54,18 +59,19 @@ async fn fill(cluster: &Cluster, plan: &Plan) -> Result<()> {
 /// The members of a cluster under load, and their database.
 pub struct Members {
     pub cluster: Cluster,
-    /// The index of the member that served the accounts at first.
+    /// The index of the first keeper. After `start`, that member is also the home of all accounts.
     pub home: usize,
     clients: Clients,
 }
 
 impl Members {
-    /// Starts a cluster in which one member serves all accounts of `plan`.
+    /// Starts a cluster in which one member serves all accounts of `plan`. The others only forward connections.
     pub async fn start(site: &Site, plan: &Plan) -> Result<Self> {
         Self::start_with(site, plan, MEMBERS, "spread = false\nmirrors = false").await
     }
 
-    /// Starts `count` members, each with its share of the accounts.
+    /// Starts `count` members, each with its share of the accounts. With `mirrors`, each resumable session is copied to the
+    /// member that would take it over.
     pub async fn start_balanced(
         site: &Site,
         plan: &Plan,
@@ -77,14 +83,14 @@ impl Members {
         Ok(members)
     }
 
-    /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as a rival's. The
-    /// binary creates its own schema, so there are no accounts yet.
+    /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as for the servers
+    /// that Eider is compared with. The binary creates its own schema, so there are no accounts yet.
     pub fn of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Self> {
         Self::run_spread(site, plan_of_binary(site, plan, binary)?)
     }
 
-    /// Like [`Self::of_binary`], with the accounts of `plan`, and optionally a webhook and an app
-    /// server. The binary must be able to use this version's schema.
+    /// Like [`Self::of_binary`], with the accounts of `plan`, and optionally a webhook and a push app server. The binary must be
+    /// able to use this version's schema.
     pub async fn with_accounts(
         site: &Site,
         plan: &Plan,
@@ -116,6 +122,8 @@ impl Members {
         config.synchronous_commit = Some("off".to_owned());
         let storage = eider_storage::open(&Config::Postgres(config)).await?;
         for &host in hosts {
+            // `host_put` needs the current version of the host list, and a new one to replace it. The host's name serves as the
+            // new one.
             let version = storage.host_list(1).await?.version;
             let row = Some((StoredHostState::Served, options));
             let is_stored = storage.host_put(host, row, (&version, host.as_bytes()));
@@ -176,12 +184,14 @@ impl Members {
         Self::run(site, cluster, running)
     }
 
+    /// Starts three members, and waits until the slots are spread evenly over them.
     fn run_spread(site: &Site, cluster: Cluster) -> Result<Self> {
         let members = Self::run(site, cluster, MEMBERS)?;
         block_in_place(|| members.cluster.await_balanced())?;
         Ok(members)
     }
 
+    /// Starts the first `running` members, and waits until they are fault tolerant and agree on the keeper.
     fn run(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {
         let home = block_in_place(|| {
             cluster.run(&(0..running.into()).collect::<Vec<_>>())?;
@@ -205,7 +215,7 @@ impl Members {
         })
     }
 
-    /// Clients whose sockets are at this member.
+    /// Clients that connect to this member, whichever is their home.
     pub fn clients_at(&self, member: usize) -> Clients {
         let mut clients = self.clients.clone();
         let member = &self.cluster.members[member];
@@ -213,7 +223,8 @@ impl Members {
         clients
     }
 
-    /// Divides the accounts among the initial members, keeping pairs together.
+    /// Divides the accounts among the three members. Each range starts at an even number, so that the accounts of a pair stay
+    /// together.
     pub fn shares(accounts: u32) -> impl Iterator<Item = (usize, Range<u32>)> {
         let first = move |member: u8| accounts / 2 * u32::from(member) / u32::from(MEMBERS) * 2;
         (0..MEMBERS).map(move |member| (member.into(), first(member)..first(member + 1)))

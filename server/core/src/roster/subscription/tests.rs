@@ -2,7 +2,16 @@
 //!
 //! A table's columns are the existing state, whether the stanza is routed or delivered, and the new state. As in the RFC, `M.N.`
 //! means MUST NOT, `S.N.` means SHOULD NOT, and `[1]` is a footnote. In Table 4 a footnote marks a pre-approval, and in Tables 6
-//! and 7 an automatic reply.
+//! and 7 an automatic reply. The checks ignore the footnotes of Tables 2 and 5.
+//!
+//! An `Entry` is what an account stores about one contact: the state, whether the contact has a roster item (`listed`), and
+//! whether its requests are approved in advance (`approved`). `outbound` handles a stanza from the account, and `inbound` one
+//! from the contact.
+//!
+//! Both return the `next` entry and the effects. `route` says whether the stanza goes on to the contact, and `deliver` which of
+//! the account's sessions get it. `reply` is the server's answer on the account's behalf, and `push` says whether clients get a
+//! roster push. `presence` is the presence that the contact is sent, and `pending` the change to the contact's stored, unanswered
+//! request.
 
 use super::*;
 
@@ -44,7 +53,7 @@ fn entry(state: State) -> Entry {
     }
 }
 
-/// One row of a table: existing state, route or deliver, new state.
+/// One row of a table. `is_forwarded` says whether the stanza is routed or delivered, and `next` is `None` if the state stays.
 struct Row {
     state: State,
     is_forwarded: bool,
@@ -89,6 +98,8 @@ fn check_outbound(request: Request, table: &str) {
         assert_eq!(got.route, row.is_forwarded, "{request:?} {:?}", row.state);
         let approves = request == Request::Subscribed && row.has_footnote;
         assert_eq!(got.next.approved, approves, "{request:?} {:?}", row.state);
+        // A roster push is due if the item's `subscription`, `ask` or `approved` changes. An incoming request is not part of the
+        // item.
         let item_attributes = |s: State| (s.as_str(), s.pending_out());
         let pushes = item_attributes(row.state) != item_attributes(got.next.state) || approves;
         assert_eq!(got.push, pushes, "{request:?} {:?}", row.state);
@@ -196,7 +207,7 @@ fn table_5_outbound_unsubscribed() {
 
 #[test]
 fn table_6_inbound_subscribe() {
-    // Note [1] on "None" is pre-approval, tested below; [2] is the auto-reply.
+    // The RFC's footnote [1] about pre-approval is left out, because that has its own test below. [2] is the automatic reply.
     check_inbound(
         Request::Subscribe,
         r#"
@@ -284,6 +295,7 @@ fn states_are_made_of_their_aspects() {
             state
         );
     }
+    // A request that is already granted is not pending.
     assert_eq!(State::new(true, true, true, true), State::Both);
 }
 
@@ -390,6 +402,8 @@ fn subscribe_adds_a_roster_item_and_unsubscribe_does_not() {
     );
 }
 
+/// A contact who loses the right to see the account's presence is sent unavailable presence. `removal` handles the deletion of a
+/// roster item, and returns the stanzas and the presence for the contact.
 #[test]
 fn presence_follows_the_loss_of_a_subscription() {
     for state in STATES {

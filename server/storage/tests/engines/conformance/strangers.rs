@@ -1,7 +1,11 @@
 //! Account isolation: no storage call for eve's account reads or changes alice's data.
 //!
-//! Each call's result is checked at once, and alice's data is compared with a snapshot at the end. The list of calls is taken
-//! from the source of the traits, so a call that is neither checked nor exempt fails the test.
+//! Each call's result is checked at once, and alice's data is compared with a snapshot at the end. Eve uses the same client ids,
+//! contacts, keys and archive positions as alice, so a statement that forgets its condition on the account would hit alice's
+//! rows.
+//!
+//! The list of calls is taken from the source of the traits, so a call that is neither checked nor exempt fails the test. Some
+//! topics are checked in their own modules, which return each call's name with whether it was isolated.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -23,7 +27,7 @@ use super::*;
 /// This call accesses no data.
 const CLOSE: &str = "close";
 
-/// One file a day.
+/// One file a day, so that alice's upload would use up eve's quota if it were counted for her.
 const UPLOADS: UploadLimits = UploadLimits {
     per_day: 1,
     bytes_max: 1,
@@ -282,6 +286,7 @@ async fn client_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
         .account_upgrade_keys(eve, &keys, &Default::default())
         .await;
     coverage.check("account_upgrade_keys", upgraded.unwrap());
+    // A swap succeeds only if the old value matches. Eve passes alice's values here and for the grant, so both must fail.
     let passwords = [clients::device_password(1)];
     let removed = s.device_passwords_swap(eve, &passwords, &[]).await;
     coverage.check("device_passwords_swap", !removed.unwrap());
@@ -357,6 +362,8 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
 }
 
 async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {
+    // Alice has joined a group, and is *due* until that change has been applied to her account. Recording progress for eve must
+    // not clear that. Eve has no group, so she has no progress of her own, even after this call.
     s.group_progress_put(eve, 9, "[]").await.unwrap();
     let due = s.group_due(AccountId(0), 9).await.unwrap();
     coverage.check("group_progress_put", !due.is_empty());
@@ -465,13 +472,14 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
 }
 
 async fn archive_writes(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {
+    // These limits keep nothing, so they would delete alice's rows if they applied to them.
     let keep = ArchiveRetention {
         not_before: Some(at_second(9_999)),
         rows_max: Some(0),
     };
     let retained = s.archive_retain(eve, keep, 99).await.unwrap();
     coverage.check("archive_retain", retained.rows_deleted == 0);
-    // Positions of alice's rows, under eve's key.
+    // This commit names the positions and a resend key of alice's rows, but for eve's account. Eve's own row must get position 1.
     let mut commit = Commit::default();
     let all = PosRange {
         first: Position(1),
@@ -544,6 +552,7 @@ pub async fn every_call(bench: &mut Bench) {
     s.sessions_save(&[session]).await.unwrap();
     coverage.check("sessions_save", true);
     coverage.check("account_remove", s.account_remove(eve, &[]).await.unwrap());
+    // The sweep deletes the data of removed accounts. It must leave alice's, including her saved session.
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     assert_eq!(snapshot(s, alice).await, before);
     let saved = super::sessions::take_all(s.as_ref()).await;
