@@ -1,13 +1,20 @@
 //! The leader's task that changes the Raft membership. It makes one change at a time, and only after a quorum has confirmed that
 //! this member still leads.
 //!
-//! In openraft, a voter change is two entries within one call that has no deadline. If the leader fails in between, the
-//! joint configuration remains. Each change therefore runs in its own task, which later terms do not wait for. Every
-//! pass first checks for a joint configuration, and completes it by repeating the change.
+//! The *Raft membership* lists the *voters*, and the *learners*, which get the log but do not vote. Separately, each member is
+//! *registered* in the replicated state: its *row* there names its latest *run* (one process, identified by an incarnation).
 //!
-//! A *view* is what the leader knows about all members, and a *step* is the one change derived from it. `rows` are the members'
-//! registrations in the replicated state. A member is *steady* while it responds and is caught up, and *barred* if it has lost
-//! acknowledged data.
+//! Each *pass* collects an `Observation` and turns it into a *view*, which is what the leader knows about all members. From the
+//! view, `next_step` derives the one change to make, called a *step*. A member is *steady* while it responds and is caught up,
+//! and *barred* if it has lost acknowledged data.
+//!
+//! In openraft, a voter change is two entries within one call that has no deadline. The first entry creates a *joint
+//! configuration* of the old and the new voters, which remains if the leader fails before the second. Each change therefore runs
+//! in its own task, which later terms do not wait for. Every pass first checks for a joint configuration, and completes it by
+//! repeating the change.
+//!
+//! A removal has three stages. Normally the member first leaves the Raft membership. Its lease is then no longer renewed, so that
+//! its run is declared dead. Finally, `Step::Remove` marks it as removed for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -46,10 +53,12 @@ pub(crate) struct Reconciler(Arc<Shared>);
 
 struct Shared {
     core: Core,
+    /// The queue of commands that are proposed to the log.
     queue: Queue,
     /// Transfers the leadership to another voter.
     hand_over: HandOver,
     leases: Leases,
+    /// The thresholds for changes, such as how long a learner must be steady before it may vote.
     rules: Rules,
     limits: Limits,
     state: Mutex<State>,
@@ -61,7 +70,7 @@ struct State {
     /// The latest view of the cluster, and the term in which it was built.
     latest_view: Option<(u64, View)>,
     next_step_text: String,
-    /// When the removal of each member was last requested.
+    /// When the removal of each member was last requested. Times here are readings of the core's clock.
     leaving: BTreeMap<MemberId, Duration>,
     /// After a failed change, the time before which no other is started.
     paused_until: Duration,
@@ -116,7 +125,8 @@ impl Reconciler {
         if !core.is_leading() {
             return Removing::Not(NotServed::NotLeader(core.leader()));
         }
-        // A new leader may not have applied the member's registration yet.
+        // Until it has a view in this term, the leader treats every member as known, because a new leader may not have applied
+        // the member's registration yet.
         let known = self
             .latest_view()
             .is_none_or(|view| view.members.contains_key(&member));
@@ -139,7 +149,8 @@ impl Reconciler {
         view.is_some_and(|view| !view.is_in_membership(member) && view.is_departing(member, rules))
     }
 
-    /// If this member is the only voter, returns one of `candidates` that is a learner and has caught up.
+    /// If this member is the only voter, returns the first of `candidates` that could take over its vote: a learner that may vote
+    /// and is steady now. `steady` is the time for which it has been so.
     pub(crate) fn successor(&self, candidates: &[MemberId]) -> Option<MemberId> {
         let view = self.latest_view()?;
         let is_alone = self.0.core.membership().all_voters().len() == 1;
@@ -160,6 +171,8 @@ impl Reconciler {
         let passing = async {
             while core.is_leading() {
                 let voters = BTreeSet::from([core.member(), to]);
+                // `voters` of the membership is a list of sets, with two during a joint configuration. This is therefore true
+                // only if an earlier attempt has completed the change.
                 let is_voter = core.membership().voters == [voters.clone()];
                 if (is_voter || core.replace_voters(voters).await.is_ok())
                     && self.0.hand_over.run(Some(to), deadline).await.is_ok()
@@ -206,7 +219,9 @@ impl Reconciler {
         if self.is_busy(term) {
             return;
         }
-        // The view may be stale: another leader may have changed the membership.
+        // The view may be stale, because another leader may have changed the membership. `read_index` has a quorum confirm that
+        // this member still leads. Once the log is applied up to that index, the step is planned again, and it is taken only if
+        // it is the same.
         let core = &self.0.core;
         let Ok(index) = core.read_index().await else {
             return;
@@ -221,7 +236,7 @@ impl Reconciler {
         let (done, finished) = oneshot::channel();
         self.0.state.lock().change_in_progress = Some((term, finished));
         let this = self.clone();
-        // Not cancelled on loss of leadership, because a change consists of two entries.
+        // The task is not cancelled on loss of leadership, because that could interrupt a change between its two entries.
         core.tasks().spawn(async move {
             this.execute(&step, term).await;
             // The receiver may have been dropped.
@@ -287,7 +302,8 @@ impl Reconciler {
         let now = core.clock().now();
         let mut state = self.0.state.lock();
         let (members, rows) = (core.membership().members(), core.machine().members());
-        // A removal no longer expires once the member has left the Raft membership.
+        // A request for removal expires unless it is repeated. But if the member has left the Raft membership and is still
+        // registered, the request stays, so that a removal that is half done gets finished.
         let has_left = |id: &MemberId| !members.contains(id) && rows.get(*id).is_some();
         let is_recent = |at: &Duration| now.saturating_sub(*at) <= REMOVAL_REQUEST_TTL;
         state.leaving.retain(|id, at| is_recent(at) || has_left(id));
@@ -295,7 +311,8 @@ impl Reconciler {
         let sample = self.observe(term, now, leaving);
         let view = state.view_builder.view(&sample, &self.0.rules);
         let next = next_step(&view, &self.0.rules);
-        // Refuse the lease renewals of members that are being removed, so that their processes are declared dead.
+        // `runs_to_end` lists the members that are being removed and have left the Raft membership, but whose run is still live.
+        // `condemn` refuses that run's lease renewals, so that it is declared dead when its lease expires.
         for member in view.runs_to_end(&self.0.rules) {
             if let Some(row) = sample.rows.get(member) {
                 self.0.leases.condemn(term, row.incarnation);
@@ -306,6 +323,7 @@ impl Reconciler {
         Some((term, next))
     }
 
+    /// Collects the facts from which a view is built.
     fn observe(&self, term: u64, now: Duration, leaving: BTreeSet<MemberId>) -> Observation {
         let core = &self.0.core;
         let membership = core.membership();
@@ -318,17 +336,23 @@ impl Reconciler {
             now,
             term,
             leader: core.member(),
+            // The latest membership is known to be committed if the state machine has applied its entry.
             committed: machine.membership_id() == membership.id,
             answered: answered.collect(),
             membership,
             rows: machine.members(),
+            // The index up to which each member's log matches the leader's.
             matched: core.progress(),
             connected: core.link().peers().iter().map(|peer| peer.member).collect(),
             barred: core.barred(),
             leaving,
+            // The members that have announced a planned stop.
             stopping: super::stopping::announced(core),
             last: core.last().map_or(0, |last| last.index),
+            // Lets the view measure a member's lag in bytes as well as in entries.
             written_bytes: core.log().counters().bytes,
+            // The cluster's data format, and the highest one that this build reads. `Step::Format` raises the first when all
+            // members support a higher one.
             format: machine.cluster_format(),
             format_known: self.0.limits.format_known,
         }

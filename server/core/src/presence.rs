@@ -3,8 +3,10 @@
 //! A resource's presence is changed, and read for sending to others, under the lock of its account's entry in `sessions/`. A
 //! recipient therefore gets a resource's presence stanzas in order.
 //!
-//! A session's `priority()` is `None` while it is unavailable. A *seat* is its record of a room that it is in or subscribed to. A
-//! contact's `state.from()` means that the contact is subscribed to the account's presence.
+//! A session is *available* if it has a `priority()`, and *shown* if it has a `presence()`. Only on a host without presence can
+//! it be available but not shown. It is *hiding* if it is invisible, appears offline, or hides through its active privacy list. A
+//! *seat* is its record of a room that it is in or subscribed to. A *session record* is a database row from which its unavailable
+//! presence is sent after a crash. A contact's `state.from()` means that the contact is subscribed to the account's presence.
 
 mod backlog;
 mod blocked;
@@ -79,7 +81,7 @@ pub struct Presence {
     outages: Outages,
     /// The sessions whose presence has changed recently. It is sent again if another cluster member fails.
     recent: Recent,
-    /// Writes database rows for available sessions, so that their unavailable presence can be sent after a crash.
+    /// Tracks the session records that must be written or read.
     records: Records,
     watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
     /// Adds the avatar's hash to a presence.
@@ -148,8 +150,7 @@ impl Presence {
         assert!(set && self.rooms.set(rooms).is_ok(), "set once");
     }
 
-    /// Runs the background work that writes session records, follows shared groups, and resends lost or deferred presence, for as
-    /// long as it is polled.
+    /// Writes session records, follows shared groups, and resends lost or deferred presence, for as long as it is polled.
     pub fn run_background_work(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             tokio::join!(
@@ -175,7 +176,6 @@ impl Presence {
         }
     }
 
-    /// The room service, if this address belongs to a local room.
     fn room_of(&self, to: &Jid) -> Option<&Arc<dyn RoomPresence>> {
         self.rooms.get().filter(|_| self.is_room(to))
     }
@@ -255,11 +255,13 @@ impl Presence {
                 .map_err(|e| storage_error(&e))?,
             Some(_) => AccountData::default(),
         };
+        // Remember if the client says that it has no avatar, so that `announce_again` does not announce one for it.
         let update = stanza.child("x", ns::VCARD_UPDATE);
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
         let stamped = with_caps(from, stamped.rewrite().no_to().build());
-        // Store the session record first, if one is needed. Until the presence is set, `is_arriving` prevents its removal.
+        // Initial presence waits until its session record is stored, if it needs one. `record_arrival` then marks the session as
+        // arriving, so that the record is written although the presence is not set yet. The mark is cleared once it is set.
         let has_record = from.priority().is_none() && self.record_arrival(from, &preloaded).await;
         let is_initial = self.sessions.with(from.bare.as_str(), |_| {
             let is_initial = from.priority().is_none();
@@ -280,8 +282,8 @@ impl Presence {
         if is_initial {
             let own = own.unwrap_or(preloaded);
             let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
-            // Write a session record (`records.rs`) if a contact would still show the session as available after a crash of this
-            // process. In a cluster, any contact might.
+            // If no record was stored above, write one in the background if a contact could still see the session as available
+            // after a crash of this process. That is a subscriber on a remote domain, or in a cluster any contact.
             let may_be_seen = self.sessions.peers.is_member()
                 || subscribers.any(|contact| config.host(contact.jid.domain()).is_none());
             if may_be_seen && !has_record {
@@ -336,6 +338,7 @@ impl Presence {
                 self.send_to_own_resources(&session, &stamped);
                 match self.load_account(account).await {
                     Ok(own) => {
+                        // With `Some(&session)`, the broadcast stops as soon as the client has sent a newer presence.
                         self.broadcast(&own, &session.privacy, &stamped, Some(&session))
                             .await
                     }
@@ -443,6 +446,8 @@ impl Presence {
             self.broadcast(&own, &from.privacy, stanza, None).await;
         }
         for to in from.take_directed() {
+            // Recipients of directed presence are notified too, unless the broadcast has covered them or they are blocked. A room
+            // is notified even if it is blocked, so that the session leaves it.
             let got_broadcast =
                 was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
             if !got_broadcast && (!own.blocks(&to) || self.is_room(&to)) {
@@ -529,7 +534,6 @@ impl Presence {
     }
 }
 
-/// The subscription request that this presence type stands for, if any.
 fn request_of(kind: PresenceType) -> Option<Request> {
     match kind {
         PresenceType::Subscribe => Some(Request::Subscribe),
@@ -568,7 +572,6 @@ fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
     }
 }
 
-/// An unavailable presence from `from`, without children.
 pub fn unavailable_of(from: &Jid) -> Stanza {
     let presence = Element::new("presence", ns::CLIENT)
         .with_attr("from", from.as_str())

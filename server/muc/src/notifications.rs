@@ -1,5 +1,12 @@
 //! Sends a room's messages to accounts, which need not be in the room: private messages, invitations and affiliation changes. A
 //! separate task sends them in order, so that the room does not wait while they are stored.
+//!
+//! Each is a `Notification`, whose `stanza` goes to `to` like any other message to an account. If the room passes it between two
+//! people, `parties` names them, so that their rules can be checked. `by` is the request that caused it, which gets the error if
+//! the delivery fails.
+//!
+//! A private message has two more parts. `copies` are the recipient's other clients that are in the room under the same nickname.
+//! `own` is the sender's side of the message: its rows for the sender's archive, and its carbon copies.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,7 +26,7 @@ use crate::room::{Effect, Notification};
 use crate::service::Shared;
 use crate::task::{COMMITTING_MAX, Task};
 
-/// The newest rows of a conversation, which are searched for a message that was just stored.
+/// Requests the newest rows of a conversation, which `copy_for` searches for a message that was just stored.
 const NEWEST: PageRequest = PageRequest {
     direction: Direction::Backward,
     anchor: None,
@@ -28,14 +35,16 @@ const NEWEST: PageRequest = PageRequest {
     count_max: 0,
 };
 
-/// Notifications that share a commit, and the job that waits for them.
+/// Notifications that are sent concurrently, so that they can share a commit. `done` belongs to the room's job that caused them,
+/// and gets `Ok(0)` once they have been handled, even if some have failed.
 pub struct Post {
     notifications: Vec<Notification>,
     done: Option<oneshot::Sender<Stored>>,
 }
 
 impl Task {
-    /// Queues a notification and those that follow it in `queue`, after all earlier ones.
+    /// Hands `first` to the sending task, together with the notifications that directly follow it in `queue`, the room's
+    /// remaining effects. They are sent after all earlier ones.
     pub(crate) fn post_all(
         &mut self,
         first: Notification,
@@ -58,7 +67,8 @@ impl Task {
                 .spawn(send_queued(self.shared.clone(), posts));
             sender
         });
-        // The receiver lives as long as the room's task. Each session limits how many of its messages are queued.
+        // The receiver lives as long as the room's task. The channel needs no bound, because each session limits how many of its
+        // messages are queued.
         let _ = sender.send(Post {
             notifications,
             done,
@@ -89,7 +99,7 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     if let Some(parties) = &notification.parties
         && !shared.is_accepted(parties, Traffic::Message).await?
     {
-        // An error would show which anonymous occupant blocks the sender.
+        // An error would show the sender which anonymous occupant blocks them, so the message is dropped silently.
         if parties.recipient.is_anonymous {
             return Ok(());
         }
@@ -99,6 +109,7 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
         stanza, to, copies, ..
     } = notification;
     shared.post.send(stanza, to).await?;
+    // All these clients belong to one account, so the same copy fits them all.
     if let Some(first) = copies.first() {
         let copy = copy_for(shared, first, stanza).await;
         for client in copies {
@@ -112,6 +123,7 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
 async fn post(shared: &Shared, notification: Notification) {
     let posted = deliver(shared, &notification).await;
     let Err(error) = posted else {
+        // The sender's side is skipped if it has neither rows to archive nor carbon copies to send.
         let sender_copy = notification
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
@@ -123,10 +135,10 @@ async fn post(shared: &Shared, notification: Notification) {
     let Some(by) = &notification.by else {
         return;
     };
-    // Only a private message has a copy for its sender.
+    // Only a private message has `own`, so any other notification with a request counts as an invitation.
     let is_invitation = notification.own.is_none();
     let is_unknown_user = error.condition == StanzaCondition::ServiceUnavailable;
-    // §7.8.2: an invitation to an unknown user fails with `item-not-found`.
+    // XEP-0045 §7.8.2: an invitation to an unknown user fails with `item-not-found`.
     let error = if is_invitation && is_unknown_user {
         StanzaError::new(StanzaCondition::ItemNotFound)
     } else {
@@ -140,6 +152,7 @@ async fn post(shared: &Shared, notification: Notification) {
 /// The copy of a private message for the recipient's other clients. It carries the stanza-id from the account's archive, so
 /// that they can detect duplicates. The id is looked up because another cluster member may have stored the message.
 async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> Stanza {
+    // Only the server may add a stanza-id in the name of the recipient's account, so one from the sender is removed.
     let by = client.bare.as_str();
     let is_forged = |child: &Child<'_>| stanza_id::is_by(child, by);
     let copy = message.rewrite().strip(&is_forged).build();
@@ -163,7 +176,8 @@ async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> 
         let theirs = stored.children().map(|child| child.bytes);
         stored.id() == copy.id() && theirs.eq(copy.children().map(|child| child.bytes))
     };
-    // Only the newest incoming row is considered. If it is not this message, the copy gets no stanza-id.
+    // The rows are in ascending order. Only the newest incoming one is considered, and it must have this message's id and
+    // children. Otherwise the copy gets no stanza-id.
     let row = rows.iter().rfind(|row| !row.flags.outgoing);
     let Some(row) = row.filter(|row| Stanza::parse_stored(row.bytes.clone()).is_ok_and(is_same))
     else {

@@ -9,7 +9,12 @@
 //! 2. The row is `removed`, with the option. Everybody knows the host's slot.
 //! 3. The row is `served`.
 //!
-//! An erasure goes back to step 1 before it deletes the row.
+//! `prepare` takes steps 1 and 2, and the command that adds the host then takes step 3. An erasure goes back to step 1, in
+//! `release`, before it deletes the row.
+//!
+//! A member *confirms* step 1 or 2 by loading it and replying that it does not serve the host. `running_confirmed` means that
+//! every running member has done so. `all_confirmed` also requires that no member is starting, because such a member may have
+//! read the old list of hosts and cannot reply yet.
 
 use eider_config::{HostOptions, KEEP_TOGETHER, domains_kept_together};
 use eider_storage::{StoredHost, StoredHostState};
@@ -21,7 +26,9 @@ use crate::protocol::{Failure, FailureKind};
 
 const NO_OPTIONS: &str = "{}";
 
-/// Refuses new options that would change the slots of a host's names.
+/// Refuses new options that would change the slots of a host's names. `domains_kept_together` returns the domains that share the
+/// slot, or `None` without the option. These are the host's own domain and those of its group chat and pubsub services, so
+/// changing the label of a service is refused, just like setting or clearing the option.
 pub(super) fn check_unchanged(
     name: &str,
     row: Option<&StoredHost>,
@@ -52,7 +59,7 @@ pub(super) async fn prepare(
 ) -> Result<(), Failure> {
     let snapshot = Snapshot::read(context).await?;
     let row = snapshot.row(name);
-    // In these cases the host cannot be added, and `add` reports why.
+    // A host that is in the configuration file, is already served or is being erased cannot be added. The caller reports why.
     if snapshot.is_in_file(name) || row.is_some_and(|row| row.state != StoredHostState::Removed) {
         return Ok(());
     }
@@ -60,8 +67,12 @@ pub(super) async fn prepare(
     if domains_kept_together(name, &options).is_none() {
         return Ok(());
     }
+    // Check the final configuration first, so that invalid options leave no row behind.
     let served = Some((StoredHostState::Served, options.clone()));
     validate(&snapshot, name, &served)?;
+    // An existing row is `removed` here. It must already have the option, so it is at step 2, which is repeated below to get the
+    // members' confirmations. Without a row, the host must have no data, because the option would move that data's names to
+    // another slot.
     if row.is_some() {
         check_unchanged(name, row, &options)?;
     } else if erase::has_data(context.storage(), name).await? {
@@ -80,7 +91,7 @@ pub(super) async fn prepare(
     Ok(())
 }
 
-/// Takes step 1. If a member does not confirm it, the row is deleted again.
+/// Takes step 1. Unless all members confirm it, the row is deleted again.
 async fn reserve(context: &Context, name: &str) -> Result<(), Failure> {
     let reserved = Some((StoredHostState::Erasing, NO_OPTIONS.to_owned()));
     if replace(context, name, None, reserved).await?.all_confirmed {
@@ -108,6 +119,7 @@ pub(super) async fn release(context: &Context, name: &str) -> Result<(), Failure
     Err(Failure::new(FailureKind::Failed, what).hint(HINT))
 }
 
+/// The row as step 1 stores it.
 fn reservation(name: &str) -> StoredHost {
     StoredHost {
         name: name.to_owned(),
@@ -116,7 +128,8 @@ fn reservation(name: &str) -> StoredHost {
     }
 }
 
-/// Replaces the host's row, unless another command has changed it.
+/// Stores `row` as the host's row, or deletes the row if that is `None`, and has all members load the change. Fails if the
+/// current row is not `expected`, which means that another command has changed it.
 async fn replace(
     context: &Context,
     name: &str,

@@ -1,5 +1,14 @@
-//! The operation that shows which SCRAM mechanisms each host offers. A host offers a mechanism only if its enabled accounts have
-//! keys for it, so enabling an account without those keys *withdraws* the mechanism. `check_enabling` guards against that.
+//! The operation that shows which SCRAM mechanisms each host offers.
+//!
+//! Each mechanism uses one hash, and needs keys that were derived from the password with that hash. An account can lack some
+//! keys, for example after an import. A host *withholds* a configured mechanism if any of its enabled local accounts lacks the
+//! keys for it. *Local* accounts are those that do not come from an account source such as LDAP.
+//!
+//! There is one fallback. If every configured SCRAM mechanism would be withheld and PLAIN is disabled, nobody could log in, so
+//! `offered_hashes` withholds none. Each offered mechanism then fails for some accounts.
+//!
+//! Enabling an account that lacks keys can make its host *withdraw* a mechanism that other users' clients rely on.
+//! `check_enabling` guards against that.
 
 use eider_config::Host;
 use eider_core::account::changes::Account;
@@ -43,7 +52,8 @@ fn name(hash: ScramHash) -> String {
 }
 
 impl HostMechanisms {
-    /// The offered mechanisms that the host's users would lose if an account with these `missing` keys were added.
+    /// The offered mechanisms for which an account with these `missing` keys has none, and which adding or enabling it would
+    /// therefore withdraw, unless the fallback applies. It is empty for a host without accounts, where nobody loses anything.
     pub(crate) fn withdrawn_by(&self, missing: MissingKeys) -> Vec<String> {
         let names = hashes_in(missing).into_iter().map(name);
         names
@@ -51,15 +61,19 @@ impl HostMechanisms {
             .collect()
     }
 
+    /// Describes one host. `counts` says for all hosts how many enabled accounts lack each combination of keys.
     async fn read(
         context: &Context,
         counts: &[MissingKeyCount],
         host: &Host,
     ) -> Result<Self, Failure> {
+        // `missing` has each hash for which at least one of the host's enabled local accounts has no keys.
         let (missing, lacking_accounts) = lacking_keys(context.storage(), counts, host).await?;
         let offered = offered_hashes(&context.config, missing);
         let mut withheld = configured_hashes(&context.config);
         withheld.retain(|hash| !offered.contains(hash));
+        // `offered` includes lacked hashes only in the fallback. `has_common_mechanism` is false in that case, and also if no
+        // SCRAM mechanism is offered at all, which leaves only PLAIN.
         let lacked = hashes_in(missing);
         let has_common_mechanism = offered.iter().any(|hash| !lacked.contains(hash));
         let has_users = context.storage().account_count(&host.name).await? > 0;
@@ -95,7 +109,8 @@ impl Operation for MechanismList {
     }
 }
 
-/// Refuses if enabling this account would make its host withdraw a mechanism.
+/// Refuses if enabling this account would make its host withdraw a mechanism. That cannot happen if the account comes from an
+/// account source, or is already enabled.
 pub(super) async fn check_enabling(context: &Context, account: &Account) -> Result<(), Failure> {
     let (storage, host) = (context.storage(), context.config.host(&account.host));
     let Some(host) = host.filter(|host| !host.is_from_source(&account.localpart)) else {

@@ -1,4 +1,8 @@
 //! Splits CSV text into a header and rows, whatever its delimiter and however many titles precede the header.
+//!
+//! Both are guessed together. The first rows are read with each possible delimiter, and the row with the most *known headings* is
+//! the header. A heading is known if it is in the `vocabulary` of usual column names, or in the `Assignments`, with which the
+//! administrator gives a meaning to other columns.
 
 use std::cmp::Reverse;
 
@@ -10,6 +14,7 @@ use crate::protocol::Failure;
 const HEADER_WITHIN_ROWS: usize = 20;
 
 pub(super) struct Row {
+    /// The line of the file on which the row starts, counted from 1.
     pub line: usize,
     pub cells: Vec<String>,
     /// A quotation mark was not closed, and has swallowed the following lines.
@@ -35,6 +40,7 @@ pub(super) struct Table {
 
 impl Table {
     pub fn parse(text: &str, assignments: &Assignments) -> Result<Self, Failure> {
+        // Remove a byte order mark and the end-of-file character of DOS, and make all line breaks the same.
         let text = text
             .trim_matches(['\u{feff}', '\u{1a}'])
             .replace("\r\n", "\n")
@@ -43,6 +49,7 @@ impl Table {
         let (delimiter, header) =
             find_header(&text, assignments).ok_or_else(|| Failure::usage("the file is empty"))?;
         let mut rows = rows(&text, delimiter, usize::MAX);
+        // Drop the titles, the header, and any repetition of the header further down.
         rows.retain(|row| row.line > header.line && row.cells != header.cells);
         if rows.len() > ROWS_MAX {
             let what = format!(
@@ -60,7 +67,7 @@ impl Table {
     }
 }
 
-/// The first rows that are not empty.
+/// The first `limit` rows that are not empty.
 fn rows(text: &str, delimiter: u8, limit: usize) -> Vec<Row> {
     let mut builder = csv::ReaderBuilder::new();
     builder
@@ -72,15 +79,18 @@ fn rows(text: &str, delimiter: u8, limit: usize) -> Vec<Row> {
         csv::StringRecord::new(),
     );
     let (mut rows, mut start, mut line) = (Vec::new(), 0, 1);
-    // A flexible reader cannot fail on a string.
+    // Reading cannot fail, because the text is valid UTF-8 and a flexible reader accepts rows of any length.
     while rows.len() < limit && reader.read_record(&mut record).unwrap_or(false) {
         let end = reader.position().byte() as usize;
+        // The text that the reader has consumed for this record. It includes any empty lines before the record, so those are
+        // added to the row's line number.
         let source = text.get(start..end).unwrap_or_default();
         let cells: Vec<String> = record.iter().map(|cell| cell.trim().to_owned()).collect();
         if cells.iter().any(|cell| !cell.is_empty()) {
             rows.push(Row {
                 line: line + source.bytes().take_while(|byte| *byte == b'\n').count(),
                 cells,
+                // A record spans several lines only inside quotation marks, so an odd number of them means that one is open.
                 is_unclosed: source.trim().contains('\n') && source.matches('"').count() % 2 == 1,
             });
         }
@@ -90,7 +100,9 @@ fn rows(text: &str, delimiter: u8, limit: usize) -> Vec<Row> {
     rows
 }
 
-/// The number of known headings in a row. Values and titles such as `Active` and `Class 5` only look like headings.
+/// The number of known headings in a row. Two kinds of cell do not count, because they occur in other rows too. The usual heading
+/// of a status column, such as `Active`, is also a value in that column. A cell with a digit, such as `Class 5`, is probably a
+/// title or a value.
 fn known_headings(row: &Row, assignments: &Assignments) -> usize {
     let is_known = |cell: &&String| {
         let is_usual = vocabulary::heading(cell).is_some_and(|heading| !heading.column.is_status());
@@ -100,12 +112,15 @@ fn known_headings(row: &Row, assignments: &Assignments) -> usize {
     row.filled().filter(is_known).count()
 }
 
-/// Finds the delimiter and the first row that give the most known headings, or else several cells.
+/// Finds the delimiter and the header. For each delimiter, the candidate is the first row with the most known headings. If no row
+/// has any, it is the first row with at least two filled cells, or else the first row. Among the candidates, the most known
+/// headings win, and then the most cells. `min_by_key` is used with `Reverse` because it returns the first of equals.
 fn find_header(text: &str, assignments: &Assignments) -> Option<(u8, Row)> {
     let best_row = |delimiter: u8| {
         let rows = rows(text, delimiter, HEADER_WITHIN_ROWS).into_iter();
         let row = rows.min_by_key(|row| match known_headings(row, assignments) {
-            // A header can have an empty cell, so a wider row below it does not win.
+            // The count stops at 2, which is enough to tell a header from a title. A header can have an empty cell, and must not
+            // lose to a fuller row below it.
             0 => Reverse((0, row.filled().count().min(2))),
             known => Reverse((known, 0)),
         })?;

@@ -1,5 +1,13 @@
-//! Import records on PostgreSQL. Imported history bypasses the archive writer, so that it does not delay live messages. It has
-//! its own range of positions, below the live rows of its *owner* (an account or a room).
+//! The records of an import from another server, on PostgreSQL. An import can be repeated, and each run is a *pass*. The records
+//! belong to an *owner*, which is an account or a room.
+//!
+//! Imported *history* (archived messages) bypasses the archive writer, so that it does not delay live messages. Archive rows are
+//! numbered by *position*. History has its own range, from `FIRST_IMPORTED` to `LAST_IMPORTED`, which is below the owner's live
+//! rows. `imported_owner` has the owner's next free position in that range. `imported_id` maps the id that each message had on
+//! the old server to its position, so that a later pass does not import it again.
+//!
+//! Every other imported value has a *mark* in `imported_mark`: a digest, which shows a later pass whether the value has changed.
+//! A mark also names the pass that last wrote it. It is *stale* if the current pass has not written it.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -13,7 +21,6 @@ use super::{Postgres, get, scalar};
 use crate::imports::{HISTORY_CHANGED, places};
 use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
 
-/// Reads a *mark*: the digest of an imported value, which shows a later *pass* (a repeated import) whether it has changed.
 fn mark(row: &PgRow) -> Result<ImportMark, Error> {
     Ok(ImportMark {
         key: get(row, 0)?,
@@ -21,7 +28,8 @@ fn mark(row: &PgRow) -> Result<ImportMark, Error> {
     })
 }
 
-/// Adds [`Commit::imported_ids`] to the statement of a batch.
+/// Adds a clause to the statement of a batch, which stores [`Commit::imported_ids`] in `imported_id`. There is one id for each
+/// row of the batch, and `places` has each row's position, or `None` if its owner no longer exists.
 pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
     if batch.imported_ids.is_empty() {
         return Ok(());
@@ -46,7 +54,9 @@ pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Allocation) ->
     Ok(())
 }
 
-/// Stores a batch of imported history in the caller's transaction (see `Imports::import_history`).
+/// Stores a batch of imported history in the caller's transaction, from the position `first` on. The messages up to `acked_up_to`
+/// count as acknowledged, so they are not delivered again. Fails with `HISTORY_CHANGED` if `first` is no longer the next free
+/// position, or the owner is gone.
 async fn store(
     lease: &mut Lease,
     owner: AccountId,
@@ -58,7 +68,8 @@ async fn store(
     if history.messages.len() as i64 > BLOCK_MESSAGES {
         return Err(Error::Impossible("too many messages in one batch"));
     }
-    // Take the positions if `first` is still the next one, and reserve a block of message ids.
+    // Take the positions if `first` is still the next one. The same statement reserves a block of `BLOCK_MESSAGES` message ids,
+    // which is why a batch cannot have more messages than that.
     let sql =
         "UPDATE imported_owner SET next_pos = next_pos + $3 WHERE owner = $1 AND next_pos = $2
                RETURNING nextval('message_block')";
@@ -77,7 +88,7 @@ async fn store(
             .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
             .await?;
     }
-    // Last, because the archive writer may wait for this row's lock.
+    // Raise the owner's watermark. This is the last write, because it locks a row that the archive writer may then wait for.
     let sql = "UPDATE archive_owner SET acked_up_to = greatest(acked_up_to, $2) WHERE owner = $1";
     if lease
         .execute(sqlx::query(sql).bind(owner.0).bind(acked_up_to.0))
@@ -86,7 +97,8 @@ async fn store(
     {
         return Err(HISTORY_CHANGED);
     }
-    // Rows up to `reserved_up_to` may have been copied to an archive database, which would miss rows added among them.
+    // Rows up to `reserved_up_to` may have been copied to an archive database, which would miss rows added among them. The error
+    // makes the caller roll the batch back.
     let sql = "SELECT 1 FROM archive_placement WHERE owner = $1 AND reserved_up_to >= $2";
     if lease
         .optional(sqlx::query(sql).bind(owner.0).bind(first.0))
@@ -101,7 +113,8 @@ async fn store(
 }
 
 impl Postgres {
-    /// Where the owner's imported history continues, or `None` if its import has not begun.
+    /// Where the owner's imported history continues, or `None` if its import has not begun. Times must not decrease as positions
+    /// rise, so the next row must lie between the last imported row (`not_before`) and the first live row (`not_after`).
     async fn reserved_place(&self, owner: AccountId) -> Result<Option<ImportPlace>, Error> {
         let sql = "SELECT next_pos,
                    coalesce((SELECT at FROM archive WHERE owner = $1 AND pos <= $2 ORDER BY pos DESC LIMIT 1), 0),
@@ -152,7 +165,8 @@ impl Imports for Postgres {
         pass: i64,
         marks: &[ImportMark],
     ) -> Result<(), Error> {
-        // An empty digest removes its mark. Other marks are written only if the owner exists, or is 0 (`NO_OWNER`).
+        // An empty digest removes its mark. Other marks are written only if the owner still exists, or is 0. That is `NO_OWNER`,
+        // which has the marks that must outlast the account or room that they describe.
         let sql = "WITH u AS (SELECT * FROM unnest($3::text[], $4::bytea[]) u (key, digest)),
                    gone AS (DELETE FROM imported_mark m USING u WHERE m.owner = $1 AND m.key = u.key AND u.digest = '')
                    INSERT INTO imported_mark (owner, key, digest, pass) SELECT $1, key, digest, $2 FROM u
@@ -170,7 +184,8 @@ impl Imports for Postgres {
         if let Some(found) = self.reserved_place(owner).await? {
             return Ok(found);
         }
-        // Raising `pos_floor` puts future live rows above the imported range. The writer must then drop its cached position.
+        // The import of this owner's history begins. Raising `pos_floor` puts future live rows above the imported range. The
+        // archive writer has cached the owner's last position, and must forget it in order to see the new floor.
         let sql = "WITH o AS (UPDATE archive_owner SET pos_floor = greatest(pos_floor, $3) WHERE owner = $1 RETURNING owner)
                    INSERT INTO imported_owner (owner, next_pos) SELECT owner, $2 FROM o ON CONFLICT DO NOTHING";
         let statement = sqlx::query(sql)
@@ -207,7 +222,8 @@ impl Imports for Postgres {
     }
 
     async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error> {
-        // The flag 2 marks a delivery debt.
+        // Deletes the message's old id, so that a later pass can import it again. Its archive row stays, but loses the flag 2,
+        // which marks a delivery debt, so the message is no longer delivered.
         let sql = "WITH gone AS (DELETE FROM imported_id WHERE owner = $1 AND id = $2 RETURNING pos)
                    UPDATE archive SET flags = flags & ~2 WHERE owner = $1 AND pos = (SELECT pos FROM gone)";
         self.write(sqlx::query(sql).bind(owner.0).bind(id))

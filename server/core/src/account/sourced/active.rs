@@ -1,5 +1,6 @@
-//! Limits the periodic check of accounts whose source is a web service, which may have millions of users. Only *active* accounts
-//! are polled: those with a session or a push registration. The others are checked when they log in.
+//! Limits the periodic check of accounts whose source is a web service, which may have millions of users. The check asks the
+//! *source*, the system that a host's accounts come from, whether each user is still allowed. Only *active* accounts are polled:
+//! those with a session or a push registration. The others are checked when they log in.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ fn name_at(jid: &str, host: &str) -> Option<String> {
 }
 
 impl SourcedAccounts {
-    /// The names of a host's active accounts. The sessions of a member that does not answer are left to the next round.
+    /// The user names of a host's active accounts: those with a session on this member, with a session on another member, or with
+    /// a push registration. The sessions of a member that does not answer are left to the next round of checks.
     pub(super) async fn active_names(
         &self,
         source: &HostSource,
@@ -39,6 +41,9 @@ impl SourcedAccounts {
             after: None,
             limit: PAGE_SIZE,
         };
+        // Each of the other members returns its next page of sessions, in the order of their JIDs. A full page may have more
+        // behind it, so its last JID goes into `ends`. All members get the same request, so the next one continues after the
+        // lowest end. That skips nothing, and the set absorbs the sessions that are returned again.
         loop {
             let pages = sessions.peers.ask_all(&request).await;
             let mut ends = Vec::new();
@@ -79,6 +84,8 @@ impl SourcedAccounts {
         account: &BareJid,
         login: &mut LoginRecord,
     ) -> Result<(), Fault> {
+        // The source can undo only its own decisions, so it is not asked about an account that someone else has disabled. Nor is
+        // it asked if its last query has timed out (`is_slow`), because the login would have to wait.
         let may_change = matches!(login.status.disabled_by, None | Some(DisabledBy::Source));
         let source = self
             .source_of(account)
@@ -88,14 +95,19 @@ impl SourcedAccounts {
             .look_up(&source, account, login.id, &login.status)
             .await?;
         let updates = match answer {
+            // The updates record the account's source if that has changed, and enable the account if a source had disabled it.
             Answer::Allowed => activation_updates(&login.status, super::stored_kind(source.kind)),
+            // The account is already disabled, and stays so.
             _ if login.disabled => return Ok(()),
             Answer::Disabled => vec![StatusUpdate::DisabledBySource(true)],
-            // A single answer does not prove that the source works, so only suspend the account, which keeps its devices.
+            // The source does not know the name, or has given it to another person (`Mismatch`). A single answer does not prove
+            // that the source works, so the account is only suspended: it is disabled, but keeps its devices.
             Answer::Absent | Answer::Mismatch => vec![StatusUpdate::Suspend],
+            // The source cannot tell.
             _ => return Ok(()),
         };
-        // A refusal holds even if it cannot be stored.
+        // A refusal is applied to `login` first, so that it holds even if it cannot be stored. A disabled account is let in only
+        // after its updates are stored.
         login.disabled |= answer != Answer::Allowed;
         for update in updates {
             self.change(account, Change::Update(update))
