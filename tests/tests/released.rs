@@ -1,6 +1,13 @@
-//! This version reads the data of every release on both engines, and loads its configuration.
+//! Tests that this version reads the data of every release on both engines, loads its configuration, and does not run beside a
+//! cluster member that is too old.
 //!
+//! Each directory in `tests/released` has the data that one release wrote. The harness's `Server::start` creates a data directory
+//! and starts a server, so the tests stop that server, put the released data in place, and `run` it again.
 //! `tests/released/README.md` describes the files, and when a directory is added.
+//!
+//! A `Peer` plays the member that is too old. It takes part in the Raft store without an XMPP server, and publishes the *member
+//! record* that the test gives it. That is the entry in which a member describes its version and capabilities. `Members` accesses
+//! the cluster's tables in PostgreSQL, and a `run` identifies one process of a member.
 
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -34,7 +41,8 @@ use crate::waiting::until;
 const PASSWORD: &str = "compat-pass-1";
 /// The join secret of the stored clusters.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-/// The member records of the two builds of 0.1.0, 5b4d526 and deedcc91, without the fields that describe the machine.
+/// The member records of the two builds of 0.1.0, 5b4d526 and deedcc91, without the fields that describe the machine. The first
+/// byte is the record's format version. They count as unsupported because their `part` has no feature `level`.
 const UNSUPPORTED_RECORDS: [&str; 2] = [
     concat!(
         "\x01",
@@ -66,7 +74,8 @@ fn releases() -> Result<Vec<PathBuf>> {
     Ok(releases)
 }
 
-/// Checks all data of the release in `release`. The directory `secrets` has the secrets of the database that the server runs on.
+/// Checks all data of the release in `release`. Its SQLite file and its cluster can have different tokens and secrets, so
+/// `secrets` is the directory with those of the database that the server runs on.
 async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     let values: Values = toml::from_str(&read_optional(&secrets.join("values.toml"))?)?;
     if let Some(device) = values.get("push_device") {
@@ -153,8 +162,9 @@ async fn check_push(server: &Server, device: &str) -> Result<()> {
     Ok(())
 }
 
-/// The hook `crm` still signs its requests with its stored secret. No script causes its events, so the server connects only while
-/// this test has the port, which the tests take in turn.
+/// Checks that the hook `crm` still signs its requests with its stored secret. The stored URL has a fixed port, so concurrent
+/// tests take turns listening on it. No script triggers the hook, so a server connects only for `eider hook test`, while its own
+/// test has the port.
 async fn check_hook(server: &Server, secret: &str) -> Result<()> {
     let mut receiver = None;
     let listens = async || {
@@ -295,7 +305,8 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
     Ok(())
 }
 
-/// The hosts of a released cluster, if they are not the harness's.
+/// The `hosts` option of a released cluster. If it had ordered a certificate, it also needs that certificate's host. Otherwise
+/// the harness's default applies.
 fn hosts(has_ordered: bool) -> String {
     match has_ordered {
         true => format!("hosts = [{{ name = 'localhost' }}, {{ name = '{ACME_HOST}' }}]"),
@@ -356,16 +367,20 @@ async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
     Ok(())
 }
 
-/// The database is already migrated, as in a cluster whose previous upgrade is unfinished.
+/// Checks that a new member refuses to start while an old one with this record is running. The database is already migrated, as
+/// in a cluster whose previous upgrade is unfinished, so only the record reveals the old member.
 async fn refuses_beside(url: &str, record: &'static str) -> Result<()> {
     let old = Peer::start(None, JOIN_SECRET).await?;
     old.publish(record).await?;
     let mut config = PostgresConfig::new(url);
     let members = Members::open(&config).await?;
+    // Record the peer's cluster and address in the database, so that the new member joins it instead of founding its own.
     members.found(old.run.cluster, old.id).await?;
     members
         .announce(old.id, &old.address.to_string(), Some(old.run.cluster))
         .await?;
+    // The new member refuses only if the old one has a connection to the database. Otherwise it assumes that the old one has
+    // stopped, and waits for its lease to expire. So keep a connection open in the name of the peer's run.
     config.run = Some(old.run);
     let connected = eider_storage::open(&Config::Postgres(config)).await?;
 
@@ -387,6 +402,8 @@ async fn an_unsupported_member_that_starts_later_is_fenced() -> Result<()> {
     Ok(())
 }
 
+/// Checks that a running member locks an old one that joins later out of the database, and keeps running itself. `register` shows
+/// the effect, because the database accepts a run only until it is fenced.
 async fn check_fencing(url: &str, record: &'static str) -> Result<()> {
     let port = free_port()?;
     let server = Server::start(Kind::Eider, &member_options(url, port))?;
@@ -403,8 +420,8 @@ async fn check_fencing(url: &str, record: &'static str) -> Result<()> {
     Ok(())
 }
 
-/// Copies a member's files. Log segments are stored without their trailing zeros, which are
-/// restored here.
+/// Copies a directory recursively. The repository stores Raft log segments without their trailing zeros, so each is extended to
+/// the length that its header records.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     std::fs::create_dir_all(to)?;
     for entry in std::fs::read_dir(from)? {

@@ -1,8 +1,13 @@
 //! The account page, on which users change their password, manage devices and their passwords, and invite others.
 //!
 //! The server keeps no session for this page. After the login, each form carries a *ticket* in a hidden field: an encrypted,
-//! short-lived proof of the login. A *device password* is an additional password for one device. A `Visitor` is the browser that
-//! sent the request, with its address and language.
+//! short-lived proof of the login. A `Visitor` is the browser that sent the request, with its address and language.
+//!
+//! A user *logs in* with a password, or *signs in* at an OpenID Connect provider. An *account source* is an external system, such
+//! as LDAP or that provider, which authenticates a host's users.
+//!
+//! A *device password* is an additional, generated password for one device, which can be revoked separately. `Clients` returns
+//! these passwords (`is_password`) in one list with the apps that have logged in, and revokes both kinds.
 
 use std::sync::Arc;
 
@@ -47,6 +52,9 @@ struct Session<'a> {
 }
 
 /// Shows the login page, or begins or completes a sign-in at an OpenID Connect provider.
+///
+/// The parameter `sign_in=HOST` begins a sign-in, which is remembered in a cookie. With `then=chat`, it ends in the web client
+/// instead of on this page. The provider sends the browser back here with the parameter `state`, which must match the cookie.
 pub async fn show(
     State(pages): State<Arc<Pages>>,
     visitor: Visitor,
@@ -89,10 +97,12 @@ pub async fn show(
             Some(problem),
         ),
     };
+    // The sign-in is over, whether or not it has succeeded, so its cookie is cleared.
     sign_in::set_cookie(&mut response, "");
     response
 }
 
+/// Handles all forms of the page. Each names its `action`, and all but the login form carry a ticket.
 pub async fn submit(
     State(pages): State<Arc<Pages>>,
     visitor: Visitor,
@@ -193,6 +203,7 @@ fn explain(texts: &Texts, refusal: WebRefusal) -> Problem {
     }
 }
 
+/// Prepares the checks of a login to this account from the visitor's address.
 pub fn login<'a>(pages: &'a Pages, visitor: &Visitor, account: &'a BareJid) -> WebLogin<'a> {
     WebLogin {
         parts: &pages.parts.streams,
@@ -341,6 +352,9 @@ impl<'a> Session<'a> {
     async fn revoke(&self, id: &str) -> Result<Html, Problem> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let revoked = clients.revoke(&self.account, id).await;
+        // A revoked app may have saved a password, so the text says how to keep it out. If the account has device passwords, that
+        // could be any of its passwords. Otherwise an app with a login token needs the password again, and one without can simply
+        // log in again.
         let text = match revoked.map_err(|error| Problem::unavailable(texts, &error))? {
             Some(client) if client.is_password => &texts.device_password_revoked,
             Some(_) if !self.record.device_passwords.is_empty() => &texts.devices_hint_passwords,
@@ -363,8 +377,8 @@ impl<'a> Session<'a> {
         host.is_some_and(|host| host.is_from_source(name.unwrap_or_default()))
     }
 
-    /// Whether device passwords can be added. They cannot if the account source supplies SCRAM keys, as it then chooses the
-    /// salts.
+    /// Whether device passwords can be added. A SCRAM challenge has only one salt, so all passwords of an account must share it.
+    /// That is impossible if the account source supplies the SCRAM keys, because the source then chooses the salt.
     fn may_add_password(&self) -> bool {
         let source = self
             .pages
@@ -386,7 +400,8 @@ impl<'a> Session<'a> {
         ))
     }
 
-    /// Sends the browser to the web client, with a device password of its own.
+    /// Sends the browser to the web client. A user who has signed in at a provider has typed no password that the client could
+    /// use, so it gets a device password of its own, in encrypted form.
     async fn open_chat(&self) -> Result<Response, Problem> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let listed = clients.list(&self.account).await;
@@ -436,8 +451,9 @@ impl<'a> Session<'a> {
         let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
         let mut sections = vec![devices::list(texts, &others, hint, form)];
         if self.may_add_password() || !passwords.is_empty() {
-            // Once an account from an external source has a device password, it is offered SCRAM, which affects its other
-            // clients.
+            // With `offer_scram = "auto"`, an account from a source is offered SCRAM once it has a device password. Most apps
+            // then try only SCRAM, which the source cannot check, so they need device passwords too. The form warns about this
+            // before the first one is created. A provider checks no passwords in any case, so its users need no warning.
             let host = self.config.host(self.account.domain());
             let switches_to_scram = |host: &Host| {
                 !sign_in::has_provider(host) && host.source.offer_scram == OfferScram::Auto

@@ -1,6 +1,14 @@
 //! Loads and reloads the certificates, and starts the ACME tasks that order, renew and install those of a public CA.
 //!
-//! A single server keeps the ACME records in its database. A cluster keeps them in the Raft store, and one member orders for all.
+//! Each host has an *ACME record* with its certificates, orders and challenge responses. A `Vault` stores these records,
+//! encrypted by a `Seal`. One task orders certificates and writes the records (`order`). Another reads them whenever they change,
+//! and installs the certificates in the `TlsContext`, which selects the certificate for each connection (`serve_stored`).
+//!
+//! A single server keeps the records in its database. A cluster keeps them in the Raft store, as `SharedRecords`. Every member
+//! reads them, and one member orders for all.
+//!
+//! The `Reloader` holds the current configuration. Certificates are always loaded under its lock (`with_config_locked`), so that
+//! a concurrent reload cannot leave them with an outdated configuration.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,11 +35,13 @@ pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<Tls
         Ok(problems) => report(&problems),
         Err(error) => tracing::error!("cannot use a new certificate: {error}"),
     };
+    // `Published` is this server's view of the records. It calls `take` whenever a host's certificates change.
     let published = Arc::new(Published::new(vault.clone(), reloader.watch(), take));
-    // Load them before the first client connects, or it would get another certificate.
+    // Load the certificates before the first client connects, or that client would be presented another one.
     if let Err(error) = published.refresh().await {
         tracing::warn!("cannot read the stored ACME certificates yet: {error}");
     }
+    // Other tasks find the challenge responses and the vault here. This runs once per process, so the cell is still empty.
     let _ = tls.published.set(published.clone());
     // The plain HTTP port answers the CA's `http-01` challenges, and redirects other requests to HTTPS.
     tasks::spawn(plain::serve(tls.clone(), reloader.watch()));
@@ -45,13 +55,15 @@ pub async fn share(
     tls: &Arc<TlsContext>,
     lifecycle: &Lifecycle,
 ) {
+    // The encryption key is derived from the cluster's secret, so that every member can read the records.
     let seal = Seal::new(reloader.current().cluster.secret(), acme::PURPOSE);
     let vault = Vault::new(records.clone(), seal);
     serve_stored(&vault, reloader, tls).await;
     order(vault, reloader, lifecycle, Some(records.clone()));
 }
 
-/// Orders and renews certificates until the server stops. In a cluster, only the member that holds the lock does so.
+/// Orders and renews certificates until the server stops. In a cluster, `shared` is set, and this first waits for a lock in the
+/// Raft store. A member keeps that lock until it stops or is declared dead, and another member then takes over.
 pub fn order(
     vault: Vault,
     reloader: &Reloader,
@@ -64,6 +76,8 @@ pub fn order(
             return acme::run(vault, config).await;
         };
         shared.acquire_lock().await;
+        // The same member keeps copies of the records in the database, from which a new cluster continues if the Raft store is
+        // lost. `keep_copies` never returns.
         tokio::select! {
             () = acme::run(vault, config) => {}
             never = shared.keep_copies() => match never {},

@@ -1,4 +1,8 @@
 //! XEP-0012: Last Activity
+//!
+//! A query to the server returns its uptime. A query to an account returns the seconds since the account went offline, with its
+//! last status text, or 0 if it is online. A session can hide its presence from the requester, with a privacy list or by being
+//! invisible, and then does not count as online.
 
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -29,10 +33,10 @@ pub(crate) const SPEC: Spec = Spec {
 
 /// Answers queries for the server's uptime and for the time since an account was last online.
 pub struct LastActivities {
-    /// When accounts were last seen.
+    /// Provides the recorded time at which each account was last available.
     pub presence: Weak<Presence>,
     pub sessions: Arc<Sessions>,
-    /// Decides who may query an account.
+    /// Provides an account's contacts, privacy lists and available sessions.
     pub accounts: Arc<Accounts>,
     /// When the server was started.
     pub started: Instant,
@@ -79,6 +83,7 @@ impl LastActivities {
                 return Err(StanzaError::new(StanzaCondition::Forbidden));
             }
         }
+        // The account is online if a session has sent available presence, and does not hide it from the requester.
         let online_answer = Ok(Some(last_activity::result(0, "")));
         if !self
             .accounts
@@ -87,6 +92,8 @@ impl LastActivities {
         {
             return online_answer;
         }
+        // Otherwise the account appears offline, and its default privacy list decides. If that list hides its presence from the
+        // requester, the time of its last presence is hidden too.
         let account = self.accounts.cache.load(&request.to).await;
         let account = account.map_err(|error| storage_error(&error))?;
         let denies = |account: &CachedAccount| {
@@ -99,17 +106,20 @@ impl LastActivities {
             (Some(account), Some(presence)) => presence.last_activity(account.id).await,
             _ => Ok(None),
         };
-        // An account that has sent unavailable presence appears offline, even if it is still connected.
+        // A recorded time is reported even if a session is still connected, because an account that has sent unavailable presence
+        // wants to appear offline. Without a recorded time, a connected session counts as online although it has sent no
+        // presence, unless it hides from the requester.
         let Some(last) = last.map_err(|error| storage_error(&error))? else {
             let sessions = self.sessions.of(request.to.as_str());
             return if sessions.iter().all(|one| !one.shows_to(&request.from)) {
-                // The account has never been online, so there is no time to report.
+                // No time is recorded and no session is visible, so there is nothing to report.
                 Err(StanzaError::new(StanzaCondition::ItemNotFound))
             } else {
                 online_answer
             };
         };
         let now = eider_base::clock::timestamp();
+        // Timestamps are in microseconds. The difference is negative if the clock was set back.
         let seconds = u64::try_from((now.0 - last.at.0) / 1_000_000).unwrap_or(0);
         Ok(Some(last_activity::result(seconds, &last.status)))
     }

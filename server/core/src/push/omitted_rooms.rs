@@ -1,7 +1,12 @@
-//! Finds the rooms that a device has muted by leaving them out of its Tigase filter, as Siskin and Snikket for iOS do.
+//! Finds the rooms that a device has muted by leaving them out of its push registration, as Siskin and Snikket for iOS do.
 //!
-//! These apps do not register again when they join a room, so a missing room is muted only if the app knew it when it registered.
-//! Such rooms are listed in additional children of the stored `<enable/>` request.
+//! A device registers with an `<enable/>` request (XEP-0357). These apps add Tigase's *filter* to it: a `<groupchat/>` element
+//! that lists the rooms with their notification settings. They do not register again when they join a room, so a room that is
+//! missing from the filter may simply be new. It counts as *omitted*, and causes no notifications, only if the app knew it when
+//! it registered.
+//!
+//! That can be decided only at the time of the registration. The omitted rooms are therefore stored with the request, in two
+//! additional children, `<muted/>` and `<absent/>`.
 
 use eider_storage::{AccountId, Error};
 use eider_xmpp::element::Element;
@@ -15,26 +20,27 @@ use crate::sessions::SessionHandle;
 const MUTED: &str = "muted";
 const ABSENT: &str = "absent";
 
-/// The rooms that a device knows, but has left out of its filter.
+/// The rooms that a device knows, but has left out of its filter. Both kinds are silent, but they are unmuted differently.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Omitted {
-    /// The device was in these rooms when it omitted them.
+    /// The device was in these rooms when it omitted them, so the user has muted them.
     muted: Vec<String>,
-    /// The device was not in these rooms, perhaps because it had been removed from them or reinstalled. They notify again after a
-    /// join.
+    /// The device had listed these rooms before, but was not in them when it omitted them. Perhaps it had been removed from them
+    /// or reinstalled, so they notify again after the next join.
     pub absent: Vec<String>,
 }
 
 impl Omitted {
-    /// Finds the rooms that a new `<enable/>` request omits although the device knows them: it has joined them, or its previous
-    /// registration had them.
+    /// Finds the rooms that a new `<enable/>` request omits although the device knows them: it has `joined` them, or its
+    /// `previous` registration listed or omitted them. `settings` is the parsed request, and `settings.rooms` is its filter.
     pub fn find(
         request: &Element,
         settings: &Enable,
         previous: Option<&Device>,
         joined: Vec<String>,
     ) -> Omitted {
-        // An app may leave out a filter that has become empty.
+        // An app may leave out a filter that has become empty. Such an app is recognised by `wants_priority`, which is another of
+        // Tigase's extensions. On a device's first registration, a missing filter mutes nothing.
         let has_filter = request.has("groupchat", ns::TIGASE_GROUPCHAT)
             || (settings.wants_priority && previous.is_some());
         if !has_filter {
@@ -56,7 +62,7 @@ impl Omitted {
         Omitted { muted, absent }
     }
 
-    /// The omitted rooms of a stored request.
+    /// Reads the omitted rooms from a stored request.
     pub fn read(request: &Element) -> Omitted {
         Omitted {
             muted: room_list::parse(request.child(MUTED, room_list::NS)),
@@ -64,7 +70,8 @@ impl Omitted {
         }
     }
 
-    /// A request in its stored form, with these omitted rooms.
+    /// Serialises a request for storage, with these omitted rooms. Any lists that it already has in Eider's own namespace are
+    /// removed first.
     pub fn write(&self, mut request: Element) -> String {
         request.retain_children(|child| child.ns() != room_list::NS);
         for (name, rooms) in [(MUTED, &self.muted), (ABSENT, &self.absent)] {
@@ -81,8 +88,9 @@ impl Omitted {
 }
 
 impl Push {
-    /// Lets the rooms that a session has `joined` notify again. Apps also join muted rooms at each login, so those stay
-    /// muted unless the user had left them and has now `returned`.
+    /// Unmutes rooms on all of the account's devices, after a session has `joined` them. That is enough for an `absent` room. A
+    /// `muted` room stays muted, because apps join such rooms at each login too. It is unmuted only if it is also in `returned`,
+    /// the joined rooms that the user had left before.
     pub(super) async fn forget_omitted(
         &self,
         session: &SessionHandle,

@@ -1,12 +1,20 @@
-//! Moves the old rows of each *owner* (an account or a room) from the main database to an archive database. The owner's
-//! *placement*, a row in the main database, records up to which position each stage has got:
+//! Moves the old rows of each *owner* (an account or a room) from the main database to an archive database. The *mover*, a
+//! background task, does this in small steps, because no transaction can span both databases.
 //!
-//! - *Reserved* rows are chosen to move. All of them are delivered, and imports can add none among them.
-//! - *Copied* rows are in both databases, for a waiting period called the *grace time*.
-//! - *Moved* rows were then verified and *released*: deleted from the main database.
+//! An owner's rows are numbered by *position*. Its *placement*, a row of `archive_placement` in the main database, names its
+//! archive database, and has one position for each of three stages. Rows up to `reserved_up_to` are *reserved*: they are chosen
+//! to move, all of them are delivered, and imports can add none among them. Rows up to `copied_up_to` were *copied*, and stay in
+//! both databases for a waiting period, the *grace time*. Rows up to `moved_up_to` have *moved*: their copies were verified, and
+//! the originals were *released*, which means deleted from the main database. A fourth position, `deleted_up_to`, hides the rows
+//! that retention has deleted, because the archive database may still have them.
 //!
-//! In SQL, `archive_scan(owner, after, before, is_backward, limit, flags)` reads rows. Flag 1 means archived, and 2 a delivery
-//! debt.
+//! The mover calls `reserve_next` to find rows to move, and `offload` for an owner whose `due_at` time has come. Each change of a
+//! placement raises its `version`. `Placement::update` has no effect if the version has changed since the placement was read, and
+//! its own parameters start at `$3`. `begin_change` runs a statement in a new transaction that locks the owner, and fails with
+//! `CHANGED` if no row is written. `end` commits that transaction, or rolls it back if it is given an error.
+//!
+//! In SQL, `archive_scan(owner, after, before, is_backward, limit, flags)` reads the rows between two exclusive positions. Flag 1
+//! selects archived rows, and flag 2 those with a delivery debt.
 
 use sqlx::AssertSqlSafe;
 
@@ -22,6 +30,7 @@ use crate::postgres::pool::Lease;
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, PosRange, Position, Timestamp};
 
+/// The number of owners that one call of `reserve_next` examines.
 const EXAMINED_OWNERS: i64 = 50;
 /// The most failed reservations that are queued for a retry. Any other owner waits until all owners are examined again.
 const RETRIES_MAX: usize = 1_000;
@@ -29,7 +38,8 @@ const RETRIES_MAX: usize = 1_000;
 const COPY_AGAIN: &str = "copied_up_to = moved_up_to";
 
 impl ArchiveMover<'_> {
-    /// Examines the next owners for rows to move. An owner's previous move must have ended first.
+    /// Examines the next owners, and reserves their rows from before the time `move_before`. An owner is skipped until its
+    /// previous move has ended, and while its archive database cannot receive rows.
     pub(super) async fn reserve_next(&mut self) -> Result<(), Error> {
         if let Some((owner, database)) = self.failed_reservations.pop_front() {
             self.try_reserve(owner, database).await;
@@ -72,14 +82,21 @@ impl ArchiveMover<'_> {
     }
 
     /// Reserves the old rows below the first undelivered one. The newest row stays, because logins and commits read it.
+    /// `database` is the owner's archive database, if it has one already.
+    ///
+    /// A placement's `assigned_at` is the time at which the owner was assigned to its database. It tells the current copy from
+    /// the leftovers of earlier assignments, so a new value must exceed all earlier ones even if the clock was set back. These
+    /// include `next_assigned_at`, which is set when a transfer to another archive database begins.
     async fn reserve(&mut self, owner: AccountId, database: Option<String>) -> Result<(), Error> {
         let mut main = self.databases.main().await?;
-        // If the clock was set back across `move_before`, only the rows before the repeated period are certainly old enough.
+        // Rows are found by time on the assumption that times rise with positions. If the clock was set back across
+        // `move_before`, only the rows before the repeated period are certainly old enough, so `before` is the start of that
+        // period.
         let (before, _) = clock_steps(&mut main).await?.around(self.move_before);
         let acked = watermark(&mut main, owner).await?.acked_up_to.0;
         // `old` finds the first row that is too new to move, or else the newest row. `paid` lowers that bound to an account's
-        // first delivery debt above its watermark. The result is the last position below the bound, and the next position of an
-        // import into this archive, by which the reservation below detects that the import has advanced.
+        // first delivery debt above `acked`, the position up to which its clients have acknowledged everything. The result is the
+        // last position below the bound, and the position at which an import into this archive would continue.
         let sql = "WITH old AS MATERIALIZED (SELECT least(archive_first_at($1, $2), max(pos)) AS bound
                    FROM archive_scan($1, 0, $4, true, 1, 1)),
                    paid AS MATERIALIZED (SELECT least(bound, (SELECT min(pos) FROM archive_scan($1, $3, bound, false, 1, 2)
@@ -105,8 +122,9 @@ impl ArchiveMover<'_> {
             Some(name) => name,
             None => self.choose_target(owner).await?.ok_or(CHANGED)?,
         };
-        // Creates the placement, or extends its reservation. A new assignment to a database gets a later time than all before
-        // it. Nothing is written if an import has advanced since the query above, because it may have added undelivered rows.
+        // Creates the placement, or extends its reservation, and makes the owner due now. A placement has no database if its rows
+        // were all moved back, and then gets a new assignment. Nothing is written if an import has advanced since the query
+        // above, because it may have added undelivered rows below `up_to`.
         let sql = format!(
             "INSERT INTO archive_placement AS p (owner, database, reserved_up_to, assigned_at, due_at)
              SELECT $1, $2, $3, {NOW_US}, {NOW_US}
@@ -123,8 +141,10 @@ impl ArchiveMover<'_> {
             .bind(next_import_pos);
         let mut main = self.databases.main().await?;
         begin_change(&mut main, owner, reserve).await?;
-        // Rows that retention deleted before they were reserved can still have copies from before a restore. If no moved rows
-        // exist, `deleted_up_to` is raised to hide those copies. `pos_floor` is the newest position that retention has deleted.
+        // Retention may have deleted rows before they were reserved. If the main database was restored from a backup, the archive
+        // database can still have copies of them. So unless there are moved rows, `deleted_up_to` is raised to hide such copies.
+        // It stays below the oldest remaining row, and does not pass the reservation or `pos_floor`, the newest position that
+        // retention has deleted.
         let sql = "UPDATE archive_placement SET deleted_up_to = greatest(deleted_up_to, least(reserved_up_to,
                    (SELECT pos_floor FROM archive_owner WHERE owner = $1),
                    (SELECT min(pos) - 1 FROM archive_scan($1, 0, $2, false, 1, 1))))
@@ -135,11 +155,13 @@ impl ArchiveMover<'_> {
         main.end(hidden).await.map(drop)
     }
 
-    /// Copies or releases the next batch of reserved rows.
+    /// Copies the next batch of reserved rows or, once all are copied, releases the next batch. `placement.current` is the
+    /// owner's assignment to its archive database, and includes `copied_up_to`.
     pub(super) async fn offload(&mut self, placement: &Placement) -> Result<(), Error> {
         let (target, up_to) = (&placement.current, placement.reserved_up_to);
-        // If a restore was noticed after the last batch was copied, the copies of rows that have not moved yet are made again.
-        // They may have changes that the restore has undone in their originals.
+        // `reconciled_at` is the time at which a restore of either database was last noticed. If that was after the last batch
+        // was copied, the rows that have not moved yet are copied again. Their copies may have changes, such as a retraction,
+        // that the restore has undone in the originals.
         let predates_restore =
             (placement.copied_at + 1..=self.grace.now).contains(&self.grace.reconciled_at);
         if predates_restore && target.copied_up_to > placement.moved_up_to {
@@ -176,7 +198,9 @@ impl ArchiveMover<'_> {
             Appended::UpTo(copied) => copied,
             // The archive database has lost rows that were copied earlier.
             Appended::Lacking => return self.update_main(placement.update(COPY_AGAIN)).await,
-            // Rows from before a restore are in the way until their grace time ends.
+            // The archive database has other rows in this range, which the main database does not know since it was restored.
+            // They are kept for the grace time in case the restore was a mistake, so the owner is due again when they can be
+            // deleted.
             Appended::Blocked => return self.wait_for_deletion(placement).await,
         };
         self.result.rows += batch.len() as u64;
@@ -184,7 +208,8 @@ impl ArchiveMover<'_> {
         self.update_main(progress.bind(copied)).await
     }
 
-    /// Deletes a batch of rows from the main database, after reading each of them back from the archive database.
+    /// Deletes a batch of rows from the main database once the grace time has passed. It first compares their *keys* (position
+    /// and time) in both databases, and then their content. If either differs, the rows are copied again instead.
     async fn release(&self, placement: &Placement) -> Result<(), Error> {
         if self.waits_for_grace(placement).await? {
             return Ok(());
@@ -198,6 +223,7 @@ impl ArchiveMover<'_> {
         let last = originals
             .last()
             .map_or(target.copied_up_to, |(pos, _)| pos.0);
+        // The copies are read for the same range but without a limit, so that additional rows are noticed too.
         (scan.high, scan.limit) = (last + 1, i64::MAX);
         let mut archive = self
             .databases
@@ -207,13 +233,16 @@ impl ArchiveMover<'_> {
         let copies = scan.keys(&mut archive).await?;
         let state = CopyState::read(&mut archive, owner).await?;
         drop(archive);
-        // Both databases must have the same positions and times, apart from the rows that retention has deleted.
+        // Both databases must have the same keys, apart from the rows that retention has deleted. The archive database's own
+        // record of the copy, `state`, must also reach `last`, and must not be left over from an earlier assignment.
         let is_live = |key: &&(Position, Timestamp)| key.0.0 > placement.deleted_up_to;
         let live: Vec<_> = originals.iter().filter(is_live).collect();
         let is_complete = copies.iter().filter(is_live).eq(live.iter().copied());
         if !is_complete || !state.is_some_and(|state| state.reaches(target, last)) {
             return self.update_main(placement.update(COPY_AGAIN)).await;
         }
+        // `read_back` compares the content, using the query that serves clients. It reports a difference as `Corrupt`, and the
+        // rows are then copied again after a delay.
         let verified = self
             .databases
             .read_back(placement, target, placement.moved_up_to, last)
@@ -223,6 +252,8 @@ impl ArchiveMover<'_> {
             self.update_main(placement.update(&repair)).await?;
         }
         verified?;
+        // Queries that start after `newest_moved_at` can skip the archive database. `checksum` is a sum over the positions of all
+        // moved rows, by which readers later notice that the archive database has lost some.
         let newest = copies.iter().map(|(_, at)| at.0).max();
         let mark_moved = placement
             .update("moved_up_to = $3, newest_moved_at = greatest(newest_moved_at, $4), checksum = checksum + $5")
@@ -235,7 +266,8 @@ impl ArchiveMover<'_> {
             first: Position(placement.moved_up_to + 1),
             last: Position(last),
         }];
-        // The limit is one more than a batch, so that a row which has appeared since the comparison shows in the count.
+        // `delete_rows` binds `last` to `$2`, and the starts of the ranges to `$3`. The limit is one more than a batch, so that a
+        // row which has appeared since the comparison shows in the count. Any difference rolls the transaction back.
         let condition = "pos >= ($3::bigint[])[1] AND pos <= $2 AND flags & 1 = 1";
         let (deleted, _) =
             delete_rows(&mut main, owner, condition, last, &range, BATCH_ROWS + 1).await?;
@@ -247,12 +279,14 @@ impl ArchiveMover<'_> {
     }
 }
 
-/// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a *block* with the
-/// word hashes of the positions above `after_pos` up to `last_pos`. The hashes are empty if there are no words, and NULL if a
-/// search must read the rows. Rows that return from an archive database get new blocks.
+/// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a *block*, with the
+/// columns `owner`, `after_pos`, `last_pos` and `hashes`. It has the word hashes of the positions above `after_pos` up to
+/// `last_pos`. The hashes are empty if there are no words, and NULL if a search must read the rows. Rows that return from an
+/// archive database get new blocks.
 async fn cut_search_index(main: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
-    // The first statement deletes the blocks that begin below the position, and keeps the part of them that reaches above it. The
-    // second adds an empty first block for the moved rows.
+    // The first statement deletes the blocks that begin below `up_to`. If one reaches above it, that part becomes a new block.
+    // The hashes are not split, so they become NULL unless the old block was empty. The second statement adds an empty block for
+    // the moved rows. Indexing continues from an owner's last block, so one block must always remain.
     for sql in [
         "WITH d AS (DELETE FROM archive_words WHERE owner = $1 AND after_pos < $2 RETURNING last_pos, hashes = '' AS is_empty)
          INSERT INTO archive_words AS w SELECT $1, $2, max(last_pos), CASE WHEN bool_and(is_empty IS TRUE) THEN ''::bytea END
