@@ -1,4 +1,10 @@
 //! An operator adds archive databases to a running server, survives their outage, and empties them again.
+//!
+//! Each *owner* of an archive (an account or a room) starts with old messages from `old@localhost`, whose bodies are "old 1",
+//! "old 2" and so on. Once an archive database is configured, the server moves them there from the main database, except that
+//! each owner's newest row always stays. The archive databases are named `a0`, `a1` and so on, and share a second PostgreSQL
+//! server, so that they can fail alone. The *grace time*, for which rows are kept before they are deleted, is 0 unless a test
+//! sets it.
 
 use std::time::{Duration, Instant};
 
@@ -9,8 +15,10 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
 
 const ANNA: (&str, &str) = ("anna", "long-enough");
+/// A query for the oldest 20 messages of the account's archive.
 const HISTORY: &str = "<query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>20</max></set></query>";
-/// The statement by which the database recognises the start of version 0.1.0.
+/// The statements that version 0.1.0 runs when it starts. That version cannot read archive databases, so a trigger in the main
+/// database refuses the insert while any owner is assigned to one.
 const OLDER_START: &str = "SET eider.reads_compact = 'on'; INSERT INTO meta VALUES ('stanza_id_key', '') ON CONFLICT DO NOTHING";
 
 struct Service {
@@ -20,7 +28,8 @@ struct Service {
 }
 
 impl Service {
-    /// Two accounts and `others` more owners have `rows` old messages each.
+    /// Starts a server without archive databases. Anna, Bert and `others` more owners have `rows` old messages each. `settings`
+    /// are PostgreSQL's.
     async fn start(settings: &[&str], others: u32, rows: u32) -> Result<Service> {
         let (main, archives) = (Postgres::start(settings)?, Archives::start(settings)?);
         let url = main.database("eider")?;
@@ -43,6 +52,7 @@ impl Service {
         })
     }
 
+    /// Adds `count` archive databases to the running server.
     async fn add(&mut self, count: usize) -> Result<()> {
         self.server.change_config(&self.archives.add(count)?)?;
         self.server
@@ -66,6 +76,7 @@ impl Service {
         Client::log_in(Transport::Direct, &self.server, ANNA, "phone").await
     }
 
+    /// Waits until the metrics report the archive database `a0` as up (1) or down (0).
     async fn until_up(&self, value: u8) -> Result<()> {
         let (line, began) = (
             format!("eider_archive_database_up{{database=\"a0\"}} {value}"),
@@ -79,7 +90,8 @@ impl Service {
     }
 }
 
-/// The stanzas that a request causes.
+/// Sends an IQ of the type `kind`, and returns all stanzas that it causes. `barrier` waits until the server has handled what was
+/// sent, and collects the stanzas in `queue` meanwhile.
 async fn ask(client: &mut Client, kind: &str, payload: &str) -> Result<String> {
     client
         .send(format!("<iq type='{kind}' id='q'>{payload}</iq>").as_bytes())
@@ -112,11 +124,13 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     ensure!(before.contains(">old 20<"), "{before}");
     service.add(1).await?;
     service.until_moved().await?;
+    // Only the new message is left in the main database, with one row for Anna and one for Bert.
     ensure!(service.main.sql("eider", "SELECT count(*) FROM archive")? == "2");
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["archives"] == 2);
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
     let inbox = ask(&mut anna, "get", "<inbox xmlns='urn:xmpp:inbox:1'/>").await?;
     ensure!(inbox.contains(">old 30<"), "{inbox}");
+    // Version 0.1.0 is now refused, and `eider check` warns about `fsync=off` in the archive database.
     ensure!(service.main.sql("eider", OLDER_START).is_err());
     let report = service.check()?;
     ensure!(
@@ -146,6 +160,7 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["state"] == "drained");
     service.archives.server.kill();
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
+    // The drain has returned all rows to the main database, so version 0.1.0 may start again.
     service.main.sql("eider", OLDER_START)?;
     Ok(())
 }
@@ -184,7 +199,8 @@ async fn recent_messages_need_no_archive_database() -> Result<()> {
         "{page}"
     );
 
-    // The first list is computed without a cache, and the last with one.
+    // The conversation with `old@localhost` has only moved messages, so the list has it only while the archive database is up.
+    // The first list is computed without a cache, and the last with the one that the second has left.
     for is_up in [false, true, false] {
         if is_up {
             service.archives.server.run()?;
@@ -220,6 +236,8 @@ async fn a_removal_waits_for_the_grace_time_but_an_erasure_does_not() -> Result<
         let arguments: Vec<String> = command.split(' ').map(str::to_owned).collect();
         server.command(&arguments, "").await?;
     }
+    // Both accounts' rows in the archive database are now scheduled for deletion in `archive_discard`. Anna's are deleted at
+    // once. Bert's wait for the grace time, and there are 29 of them, because the newest of his 30 never moved.
     let is_deleted = "EXISTS (SELECT FROM archive_discard WHERE is_done)";
     archives::until(&service.main, "eider", is_deleted).await?;
     let left = service
@@ -263,6 +281,7 @@ async fn chat_during(
 
 /// Moves `rows` messages, prints what that cost, and returns the server's greatest heap in KiB.
 async fn measure_move(rows: u32) -> Result<u64> {
+    // With Anna and Bert there are 20 owners, who share the rows equally.
     let mut service = Service::start(&[], 18, rows / 20).await?;
     service.main.sql("eider", "CHECKPOINT")?;
     let idle = async {
@@ -271,6 +290,7 @@ async fn measure_move(rows: u32) -> Result<u64> {
     };
     let (quiet, _) = chat_during(&service, idle).await?;
     service.add(3).await?;
+    // The bytes that a PostgreSQL server has written to its write-ahead log (WAL) so far.
     let wal = |server: &Postgres| {
         anyhow::Ok(
             server

@@ -4,6 +4,10 @@
 //! An *assigned name* is a display name that an administrator or an account source has given to an account. `holders` are the
 //! accounts that have been assigned a name, whereas `Affiliations::holder` is the one that has reserved a nickname in this room.
 //! A nickname is *closed* to a user who is not among its holders, if one of them belongs to the room.
+//!
+//! Nicknames are compared by their *key* (`nick::key`), a normalised form. A user can ask for a nickname in two ways. A presence
+//! that joins or changes the nickname is checked by `Task::check_assigned_name`. A change that reserves a nickname in the user's
+//! affiliation entry is checked by `Shared::check_reservations`.
 
 use std::collections::HashMap;
 
@@ -38,7 +42,9 @@ impl Room {
             return None;
         }
         let wanted = stanza.to().and_then(Jid::resource).map(str::to_owned);
+        // A room that enforces reserved nicknames gives the sender its reserved one, whichever the presence asks for.
         let nick = self.enforced_nick(input).map(|(nick, _)| nick).or(wanted)?;
+        // `input.from.key` identifies the sender's session. If that has joined already, only a different nickname is a request.
         let current = self.occupants.key_of(input.from.key);
         if current.is_some() {
             return (nick::key(&nick).as_ref() != current).then_some(nick);
@@ -55,8 +61,8 @@ impl Room {
             nick::key(nick).is_some_and(|key| self.affiliations.holder(&key) == Some(user));
         let belongs = |holder: &BareJid| {
             // Another host's administrator could assign any name to somebody who has merely walked in. Such a holder therefore
-            // counts only if its own entry makes it at least a member, and not against a user who has already reserved the
-            // nickname.
+            // counts only if it is at least a member by an entry for its own JID (`own`), whereas `of` below also accepts an
+            // entry for its whole domain. It never counts against a user who has already reserved the nickname.
             if !is_of_same_host(&self.jid, holder) {
                 return !has_reserved
                     && self.affiliations.own(holder.as_str()) >= Affiliation::Member;
@@ -70,8 +76,8 @@ impl Room {
         holders.iter().all(|holder| holder.as_str() != user) && holders.iter().any(belongs)
     }
 
-    /// Takes a nickname from those who use it or have reserved it, unless they are among its `holders`. They may have chosen it
-    /// before its holder belonged to the room.
+    /// Takes a nickname from those who are not among its `holders`: clears their reservation, and kicks the occupant who uses it.
+    /// They may have chosen the nickname before its holder belonged to the room.
     fn release_nick(&mut self, key: String, holders: &[BareJid]) -> Result<Effects, StanzaError> {
         let mut ranks = RankChanges::default();
         let reserved_by = self.affiliations.holder(&key);
@@ -99,7 +105,7 @@ impl Room {
         if !ranks.affiliations.is_empty() || !ranks.roles.is_empty() {
             self.store_ranks(ranks, &mut out)?;
         }
-        // A temporary room must not be destroyed while somebody is joining it.
+        // Kicking the last occupant would destroy a temporary room. That must not happen while the holder is joining it.
         out.0
             .retain(|effect| !matches!(effect, Effect::Store(Change::Destroy(_), _)));
         Ok(out)
@@ -112,9 +118,11 @@ impl Shared {
         holders.map_err(|error| storage_error(&error))
     }
 
-    /// Refuses a change that reserves a closed nickname, whichever request has caused it. An operator's change, which has no
-    /// `by`, may give any nickname. If the change approves a membership request, it is not refused, but the requested nickname is
-    /// dropped.
+    /// Refuses a change that reserves a closed nickname, whichever request has caused it. `ranks.by` is that request. A change by
+    /// an operator or the server has none, and may give any nickname.
+    ///
+    /// Approving a membership request is an exception, whoever does it. If the nickname that the applicant asked for is closed,
+    /// the approval succeeds, but without the nickname.
     pub(crate) async fn check_reservations(
         &self,
         room: &Room,
@@ -129,6 +137,9 @@ impl Shared {
             else {
                 continue;
             };
+            // The old entry had this nickname without reserving it, so it was a membership request that awaited approval. Such an
+            // entry starts to reserve its nickname either by the approval, or when the user subscribes to the room (MUC/Sub). A
+            // subscription cannot exist without its nickname, so in that case the nickname cannot just be dropped.
             let was_requested =
                 old.is_some_and(|old| old.nick == new.nick) && new.subscription.is_none();
             if (was_requested || ranks.by.is_some())
@@ -161,6 +172,7 @@ impl Task {
     /// database at each join, every occupant would get each newcomer's presence in a write of its own.
     pub(crate) async fn handle_presences(&mut self, first: Job) {
         let mut jobs = vec![first];
+        // The first job that is not a presence ends the batch. It cannot be put back in the queue, so it waits in `deferred_job`.
         while jobs.len() < PRESENCES_MAX && self.deferred_job.is_none() {
             match self.jobs.try_recv() {
                 Ok(job) if job.presence().is_some() => jobs.push(job),

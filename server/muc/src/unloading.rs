@@ -1,5 +1,12 @@
 //! Unloads a room and preserves its occupant list for when it is loaded again. This happens after a panic, after a database
 //! write whose outcome is unknown, when the room moves to another cluster member, and at shutdown.
+//!
+//! In the first two cases the room's task goes on, and keeps the list in memory, in `RoomState::Unloaded`. It also keeps the
+//! occupants' sessions in `sessions_to_readmit`, because the load could not look up those that are on other members. In the other
+//! two cases the task ends, and `close` writes the list to the database.
+//!
+//! Loading the room *readmits* each listed client whose session it finds, and announces that the others have left. A client's
+//! entry records up to which archive position it has been sent the room's messages, so that it can be sent the rest.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,7 +26,7 @@ use crate::task::{RoomState, Task};
 const ATTEMPTS_MAX: u32 = 20;
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
-/// A room's occupant list in its stored form.
+/// A room's occupant list in its stored form. `StoredOccupants::of` describes its three kinds of entries.
 pub(crate) struct StoredOccupants {
     pub room: AccountId,
     pub occupants: Vec<RoomOccupant>,
@@ -35,7 +42,8 @@ impl Task {
     pub(crate) fn discard_state(&mut self) {
         if let RoomState::Room(room) = &self.state {
             self.sessions_to_readmit = sessions(room);
-            // An interrupted broadcast is repeated: some clients get it twice, but none misses it.
+            // `broadcast_start` is set only during a broadcast, and is the position before it. Continuing from there repeats an
+            // interrupted broadcast: some clients get it twice, but none misses it.
             let heard = self.broadcast_start.take().unwrap_or(room.live_position());
             self.state = RoomState::Unloaded(Some(StoredOccupants::of(room, heard)));
         }
@@ -75,8 +83,11 @@ impl Task {
     /// Finishes the queued jobs, and stores the occupants for the next load.
     pub(crate) async fn close(mut self) {
         self.jobs.close();
+        // A deferred job has already been taken from the queue, so it comes before the queued ones.
         let mut last = self.deferred_job.take();
         loop {
+            // `committing` holds the messages that wait for their commit. They are finished before each job and after the last
+            // one. `committed` removes the first of them.
             while let Some(first) = self.committing.front_mut() {
                 let answer = (&mut first.answer).await;
                 self.committed(answer).await;
@@ -102,7 +113,8 @@ impl Task {
             return;
         };
         let storage = &self.shared.storage;
-        // A permit that limits how many closing rooms write at once. It is released after the first failure.
+        // This permit limits how many closing rooms write at once. It is released after the first failure, so that the retries do
+        // not hold up other rooms.
         let mut turn = self.shared.turns.closing().await;
         for _ in 0..ATTEMPTS_MAX {
             match storage.room_occupants_set(room, &occupants).await {
@@ -118,8 +130,12 @@ impl Task {
 }
 
 impl StoredOccupants {
-    /// Lists the current clients, the departures that some client has not received yet, and the roles that differ from those that
-    /// the affiliations give. `now` is the position of the clients that are up to date.
+    /// Builds the list. `now` is the position of the clients that are up to date.
+    ///
+    /// The list has three kinds of entries. A current client is listed under its full JID. A departure that some client has not
+    /// received yet is listed under the former occupant's address in the room, for which the load finds no session, so it
+    /// announces the departure again. A role that differs from the one that the user's affiliation gives is listed under the bare
+    /// JID, without a nickname.
     pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
         let clients = StoredOccupants::clients(room, now).chain(room.unsent_departures());
         StoredOccupants {
@@ -136,6 +152,8 @@ impl StoredOccupants {
             nick: occupant.nick().to_owned(),
             role: occupant.role.as_str().to_owned(),
             presence: client.presence.clone(),
+            // A client is behind if its mailbox was full. An inactive client still gets all messages; only joins and leaves are
+            // held back.
             sent_up_to: Position(match client.delivery_state {
                 DeliveryState::Behind(heard) => heard.position,
                 DeliveryState::Live | DeliveryState::Inactive(_) => now.position,

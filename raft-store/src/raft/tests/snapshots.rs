@@ -1,6 +1,11 @@
-//! Members that need purged entries receive snapshots.
+//! Tests that members receive a snapshot if the log entries that they need are gone.
 //!
-//! Members have ids from 1, and `put(bytes)` commits a value of that size. A snapshot is *published* once it is durable.
+//! A member deletes (*purges*) old log entries once a snapshot that covers them is durable (*published*). A member that installs
+//! a snapshot also counts the entries in it as purged.
+//!
+//! `World` is a simulated cluster whose members have ids from 1. `begin(count)` starts it, and `put(bytes)` commits a value of
+//! that size. `chunks()` counts the pieces of snapshots that the network has delivered. The cluster has *settled* when all
+//! running members have the same state, including every acknowledged write.
 
 use std::time::Duration;
 
@@ -25,6 +30,7 @@ async fn compacting_cluster(seed: u64, count: u64) -> World {
     world
 }
 
+/// The index of the last entry that a member has purged from its log, or 0 if it has purged none.
 fn purged_index(world: &World, id: u64) -> u64 {
     let state = world.member(id).core.log().log_state();
     state.purged.map_or(0, |id| id.index)
@@ -65,11 +71,13 @@ async fn a_member_that_was_away_gets_a_snapshot_while_others_go_on() {
     let away = (1..=3).find(|id| *id != leader).expect("a follower");
     world.cut_off(away);
     fill(&mut world, 60, 2_000).await;
+    // The leader stops keeping entries for a member that has been silent for 10 seconds (`MAX_SILENCE`).
     sleep_ms(11_000).await;
     fill(&mut world, 60, 2_000).await;
     world.heal();
     fill(&mut world, 100, 2_000).await;
     world.wait_until_settled(TIMEOUT).await;
+    // The terms are unchanged, so neither the absence nor the return has caused an election.
     assert_eq!(world.terms(), terms);
     assert!(purged_index(&world, away) > 60);
 }
@@ -96,6 +104,8 @@ async fn a_transfer_goes_on_where_it_was_cut() {
 /// A chunk with a wrong checksum is not written, and the reply requests it again.
 #[tokio::test(start_paused = true)]
 async fn a_chunk_that_came_damaged_is_asked_for_again() {
+    // Only member 2 runs. The test plays its leader, with the made-up `LEADER` and `VOTE`, by passing requests straight to the
+    // member's request handler (`inbox`). The member replies with the number of the snapshot's bytes that it has.
     let mut world = World::new(8);
     world.start(2).await;
     let inbox = world.inbox(2);
@@ -145,7 +155,7 @@ async fn a_snapshot_is_sent_no_faster_than_its_rate() {
     sleep_ms(50).await;
     let sent = world.chunks() - begun;
     let rate = SNAPSHOT_BYTES_PER_SECOND / SNAPSHOT_CHUNK_BYTES as u64;
-    // 50 ms is a twentieth of a second.
+    // `rate` is in chunks per second, and 50 ms is a twentieth of a second. Two more chunks are tolerated.
     let most = rate / 20 + 2;
     assert!(
         (most / 2..=most).contains(&sent),
@@ -175,6 +185,7 @@ async fn a_receiver_is_killed_at_any_time() {
 
 #[tokio::test(start_paused = true)]
 async fn entries_that_a_slow_peer_needs_are_retained() {
+    // Unlike in `compacting_cluster`, `log_keep_bytes` has its large default, so the leader may keep all that the peer needs.
     let mut world = World::new(6);
     world.settings.snapshot_log_bytes = 20_000;
     world.settings.snapshot_check = Duration::from_millis(50);
@@ -198,6 +209,7 @@ async fn entries_that_a_slow_peer_needs_are_retained() {
     assert!(purged_index(&world, leader) <= last_index);
     world.wait_until_settled(TIMEOUT * 4).await;
     assert_eq!(world.chunks(), 0, "nobody was sent a snapshot");
+    // The peer has caught up, so the leader now purges the entries that it had kept.
     fill(&mut world, 30, 2_000).await;
     sleep_ms(2_000).await;
     assert!(purged_index(&world, leader) >= published);

@@ -1,4 +1,8 @@
-//! Builds the notification that an app server gets. It shows the sender and the text only in encrypted form.
+//! Builds the notification that an *app server* gets (XEP-0357). That is the app vendor's service, which passes it on to the
+//! phone.
+//!
+//! The app server must not learn the sender or the text. If the device has registered a key (Tigase's extension, which the app
+//! Siskin uses), they are sent as encrypted JSON. Otherwise the notification is a data form that has only a placeholder.
 
 use aws_lc_rs::aead::{AES_128_GCM, Aad, RandomizedNonceKey};
 use base64::Engine as _;
@@ -18,7 +22,8 @@ const PLACEHOLDER: &str = "New message";
 /// The encrypted text for a subscription request.
 const CONTACT_REQUEST: &str = "Contact request";
 
-/// The JSON object of `tigase:push:encrypt:0`.
+/// The JSON object of `tigase:push:encrypt:0`. `nickname` is set for a group chat. `sid` (the id of the call) and `media` are set
+/// only for a call that should ring.
 #[derive(Serialize)]
 struct Payload<'a> {
     unread: u32,
@@ -35,9 +40,12 @@ struct Payload<'a> {
     media: Option<&'a [String]>,
 }
 
-/// The `<notification/>` for a device (XEP-0357 §7).
+/// The `<notification/>` for a device (XEP-0357 §7). `settings` is the request with which the device enabled push, and `summary`
+/// describes the event.
 pub(super) fn build(settings: &Enable, summary: &Summary, now: Timestamp) -> Element {
     let encrypted = settings.encryption.as_ref().and_then(|encryption| {
+        // A call rings only if the device has asked for that, and the caller may still be waiting. Otherwise it is announced like
+        // a message.
         let rings = settings.rings && summary.is_ringing(now);
         encrypt(encryption, payload(summary, rings))
     });
@@ -47,9 +55,11 @@ pub(super) fn build(settings: &Enable, summary: &Summary, now: Timestamp) -> Ele
         .with_children(settings.wants_priority.then_some(priority))
 }
 
+/// The unencrypted form. Its count and text are constants, so it reveals only that there is something to show.
 fn form(summary: &Summary) -> Element {
     let field = |var, value| Field::new(var, FieldKind::TextSingle).value(value);
     let form = Form::typed(FormKind::Submit, ns::PUSH_SUMMARY);
+    // A silent event has nothing to show, and only wakes the app, for example to resume its session. It gets no text.
     if summary.silent.is_some() {
         return form.to_element();
     }
@@ -58,6 +68,7 @@ fn form(summary: &Summary) -> Element {
         .to_element()
 }
 
+/// The content to encrypt, which describes a chat message, a group chat message, a contact request or a ringing call.
 fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
     let mut payload = Payload {
         unread: 1,
@@ -69,6 +80,7 @@ fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
         media: None,
     };
     if summary.is_group {
+        // The sender is an occupant's address, whose resource is the nickname.
         (payload.kind, payload.nickname) = ("groupchat", summary.sender.resource());
     } else if summary.kind == Visible::ContactRequest {
         // Prosody sends the type "subscribe", but Siskin's notification extension crashes on a type that it does not know.
@@ -86,6 +98,7 @@ fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
 /// Encrypts a payload, and shortens its text until the result fits the device's limit.
 fn encrypt(encryption: &Encryption, mut payload: Payload<'_>) -> Option<Element> {
     let mut bytes = serde_json::to_vec(&payload).ok()?;
+    // The limit applies to the Base64 form of the ciphertext, which includes the authentication tag.
     let encoded_size = |bytes: &[u8]| (bytes.len() + AES_128_GCM.tag_len()).div_ceil(3) * 4;
     while let Some(max) = encryption.max_bytes
         && encoded_size(&bytes) > max

@@ -29,8 +29,8 @@ impl Inbox {
             return Err(bad_request("the request changes nothing"));
         }
         let mut last_id = None;
-        // Deleting, archiving, and marking as read or unread refer to the messages so far, so they need the id of the archive's
-        // end.
+        // Deleting, archiving, and marking as read or unread apply to the messages so far, and not to later ones. The state
+        // therefore records the stanza-id of `found.last`, the end of the archive that holds this conversation.
         if change.needs_messages() {
             let found = self.find(&request, &account, &chat).await?;
             if change.read == Some(true) {
@@ -42,13 +42,15 @@ impl Inbox {
             last_id: last_id.as_deref(),
             is_bookmarked: false,
         };
-        // Deleting a conversation also unpins it. If it has a bookmark, the pin is stored there.
+        // Deleting a conversation also unpins it. If the conversation has a bookmark, `set_pinned` stores the pin there and
+        // returns true, so that the conversation's state does not keep a second one.
         if let Some(is_pinned) = change.pinned.or(change.deletes.then_some(false)) {
             let pinning =
                 self.bookmarks
                     .set_pinned(account.bare(), account.id, chat.as_str(), is_pinned);
             target.is_bookmarked = pinning.await?;
         }
+        // The push service stores the new state, because it must then update the badges and notifications on the devices.
         match self
             .push
             .change_state(&request.from, &chat, change, target)
@@ -60,6 +62,8 @@ impl Inbox {
         }
     }
 
+    /// Finds a conversation in the account's list, even if the user has deleted it. Computing the list reads archives, so it
+    /// counts towards the account's limit on concurrent archive queries.
     async fn find(
         &self,
         request: &Request,
@@ -78,9 +82,13 @@ impl Inbox {
             .into_iter()
             .find(|one| one.with == chat.as_str());
         let text = format!("the conversation list has no entry for {chat}");
+        // The error is `item-not-found`, unless the list is incomplete. Then it is a temporary error, because the entry may
+        // exist.
         found.ok_or_else(|| unknown_anchor(listed.is_incomplete).text(text))
     }
 
+    /// Publishes the displayed marker. It names `chat.latest`, the conversation's own latest message, whereas `chat.last` may
+    /// belong to another conversation in the same archive.
     async fn publish_read(
         &self,
         account: &CachedAccount,
