@@ -1,5 +1,9 @@
 //! Tests that a cluster acts as one service, whichever member clients connect to and whichever
 //! fails.
+//!
+//! A `Server` is one member's process. Its `run` starts it and waits until it is ready, whereas `begin` only starts it. A
+//! client's `barrier` is a round trip to the server, which shows that its earlier stanzas were handled and that its session is
+//! still open.
 
 mod acknowledgements;
 mod auto_recovery;
@@ -32,6 +36,7 @@ use eider_tests::scripts::run::PASSWORD;
 use eider_tests::scripts::{parse, run};
 use tokio::task::block_in_place;
 
+// A protocol script (`tests/scripts/README.md`) in which messages, carbons, presence, roster pushes and IQs cross members.
 /// The clients connect to the members in turn.
 const TALK: &str = "
 account nurse
@@ -97,11 +102,13 @@ const OPEN_REGISTRATION: &str = "hosts = [{ name = 'localhost', registration = t
 async fn members_that_start_at_once_are_one_service() -> Result<()> {
     let cluster = Cluster::start(4, OPEN_REGISTRATION)?;
     let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
-    // Rotate the clients, so that each connects to its home once.
+    // `run_at` appends the number to the script's account names, and uses it to choose the member for the first client. Each
+    // round therefore has new accounts, and shifts all clients by one member.
     for number in 0..members.len() {
         for (what, text) in [("talk", TALK), ("registration", REGISTRATION)] {
             for script in parse::parse(what, text)? {
-                // Give this script's accounts unique names.
+                // The two scripts' names differ in length, so this keeps their accounts apart. A multiple of the number of
+                // members does not change which member a client connects to.
                 let number = number + members.len() * what.len();
                 let outcome = run::run_at(&script, &members, number).await;
                 outcome.with_context(|| format!("{what}, number {number}"))?;
@@ -192,7 +199,8 @@ async fn one_survivor_makes_a_new_cluster() -> Result<()> {
     let saved = command(third, "cluster save", "").await?;
     refuses(first, "cluster recover", "the server is running").await?;
     first.kill();
-    // Refused, because the account's home would not learn of the change.
+    // With this member stopped, the commands would work on the database directly. They are refused while other members run, which
+    // would not learn of the change.
     refuses(first, "user remove anna@localhost", "other members").await?;
     refuses(first, "cluster recover", "other members").await?;
     second.kill();
@@ -243,7 +251,7 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     romeo.barrier().await?;
     command(two, "user remove first@localhost", "").await?;
 
-    // The third member is only frozen, and keeps its disk.
+    // Two members restart with empty disks. The third is only frozen and keeps its disk, so a recovery must be refused.
     three.freeze(true)?;
     for member in [one, two] {
         member.kill();
@@ -273,6 +281,7 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     refuses(one, "cluster recover", "the server is running").await?;
     check_user_data(three, one).await?;
 
+    // A machine that returns with its disk from the lost cluster must exit, instead of joining the new one.
     three.kill();
     std::fs::remove_dir_all(cluster_directory(three))?;
     std::fs::rename(&old_directory, cluster_directory(three))?;
@@ -375,7 +384,8 @@ async fn until_locked_out(server: &Server, user: &str) -> Result<()> {
     waited.context("another member's failed logins do not count")?
 }
 
-/// Whether the account is locked out. The check does not use up a password attempt.
+/// Whether the account is locked out. It sends only the first SCRAM message, which names the account but has no proof of a
+/// password, so the check does not use up an attempt.
 async fn is_locked(server: &Server, user: &str) -> Result<bool> {
     let mut client = Client::connect(server, user, false).await?;
     client.open().await?;
@@ -389,16 +399,22 @@ async fn is_locked(server: &Server, user: &str) -> Result<bool> {
     Ok(is_refused)
 }
 
-/// Kills, restarts and freezes members while clients chat. See `loss --help`.
+/// Kills, restarts and freezes members while clients chat, and checks that no acknowledged message is lost.
+///
+/// `--hits` is the number of kills at each *kill point*, a named place in the server's code, and `--only` selects faults by name.
+/// `--blind` counts kills at random times, and `--drains` graceful restarts. `--together` injects all faults into one deployment,
+/// with one check at the end. `loss --help` describes the other options.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_lost_when_members_end() -> Result<()> {
-    // Each kill point restarts all members twice, so the short form has only one. `loss.rs` has all, with a single server.
+    // Each kill point restarts all members twice. The short form of the tests therefore runs the other faults without any point,
+    // and then only the point `committed`. `loss.rs` tests all points, with a single server.
     let runs: &[&str] = if is_long() {
         &["--hits=1"]
     } else {
         &["--hits=0", "--hits=1 --only=committed"]
     };
-    // The rate is low, because three debug builds share two cores with another test.
+    // The rate of messages is low, because three debug builds share two cores with another test. For the same reason, `--window`
+    // pauses a client that has too many unanswered messages.
     let common = "loss --members=3 --rooms --together --rate=80 --window=32 --blind=1 --drains=1 --freezes=1";
     for points in runs {
         let arguments = common.split(' ').chain(points.split(' '));

@@ -1,5 +1,12 @@
 //! Runs the protocol scripts of `tests/scripts/` in four passes: by TCP, by WebSocket, by BOSH, and against a cluster.
-//! `tests/scripts/README.md` describes the command line and which scripts each pass runs.
+//! `tests/scripts/README.md` describes the command line and which scripts each pass runs. Test runners see each pass as one test.
+//!
+//! A script file can have *rows*: variants that share the file's first steps. Each row is a `Script` of its own, named
+//! `file: label`.
+//!
+//! The TCP pass runs every script, and two independent rules shorten the other passes. They run only a *sample* (`is_in_sample`),
+//! unless the command line names a pass or a script. They also leave out scripts that need a configuration or a server of their
+//! own, because each would start another server or cluster. The *long form* (`options.long`) turns off both rules.
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
@@ -22,9 +29,9 @@ const SERVERS_AT_ONCE: usize = 5;
 const CLUSTERS_AT_ONCE: usize = 3;
 /// Members of a cluster.
 const MEMBERS: u8 = 3;
-/// How many numbers are tried to find accounts with different homes.
+/// How many case numbers are tried to find accounts with different homes.
 const CANDIDATES: usize = 90;
-/// The distance between those numbers, which is more than there are scripts.
+/// The distance between those numbers. It exceeds the number of scripts, so two scripts never try the same number.
 const CANDIDATE_STEP: usize = 10_000;
 /// The time limit of one script.
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -108,8 +115,9 @@ impl Service {
             Self::Cluster(cluster) => {
                 let mut members: Vec<&Server> = cluster.members.iter().map(|one| &**one).collect();
                 if needs_own_server(&case.script) {
-                    // Members reload in this order, the keeper last: it reads a new ban list at once, and members
-                    // that do not have the list in their configuration yet ignore its entries.
+                    // A script that changes the configuration reloads the members in this order. The keeper must be last: it
+                    // reads a new ban list at once, and members that do not have the list in their configuration yet ignore its
+                    // entries.
                     members
                         .rotate_left(tokio::task::block_in_place(|| cluster.await_keeper())? + 1);
                 }
@@ -120,7 +128,8 @@ impl Service {
     }
 }
 
-/// A number for the script that gives each of its first accounts a different home.
+/// A number for the script that gives each of its first accounts a different home, so that their stanzas cross members. The
+/// number is part of the account names, whose hashes decide the homes.
 async fn with_different_homes(case: &Case, member: &Server) -> Result<usize> {
     let accounts: Vec<_> = case.script.accounts.iter().take(MEMBERS.into()).collect();
     if accounts.len() < 2 {
@@ -187,6 +196,7 @@ fn select(pass: Pass, scripts: &[Script], options: &Options) -> Vec<Case> {
                 !script.only_tcp && !needs_connection(script),
             ),
         };
+        // Whether the case runs without the long form.
         let is_short = pass == Pass::Tcp || (script.config.is_empty() && !needs_own_server(script));
         if applies && (is_short || options.long) && options.selects(&script.name) {
             let mut script = script.clone();
@@ -297,6 +307,8 @@ fn plan(scripts: &[Script], options: &Options) -> Result<Vec<(Pass, Vec<Case>)>>
             passes.push((pass, cases));
         }
     }
+    // With `cargo test --workspace FILTER`, every test binary gets the filter. It may be meant for another one, so it need not
+    // match a script.
     if is_filtered && options::filter_is_shared() {
         return Ok(passes);
     }
@@ -316,12 +328,14 @@ fn plan(scripts: &[Script], options: &Options) -> Result<Vec<(Pass, Vec<Case>)>>
 async fn main() -> Result<ExitCode> {
     let mut options = Options::parse(std::env::args().skip(1))?;
     options.long |= std::env::var_os("EIDER_TESTS_LONG").is_some_and(|value| value == "1");
+    // `--ignored` requests only the ignored tests, and there are none.
     if options.only_ignored {
         return Ok(ExitCode::SUCCESS);
     }
     let mut failures = Vec::new();
     for (pass, cases) in plan(&parse::load_all()?, &options)? {
         if options.list {
+            // libtest's format for `--list`, from which test runners learn the names of the tests.
             println!("{}: test", pass.name());
         } else {
             let outcome = run_pass(pass, cases, &options).await;

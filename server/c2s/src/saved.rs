@@ -1,6 +1,14 @@
 //! The saved form of a session, from which it is restored after a restart, a move to another cluster member or a failover
 //! (XEP-0198 §5). A *debt* is the archive position of a message that the account has not acknowledged. A session's *home* is the
 //! member that serves it, and its *mirror* is a backup on another member.
+//!
+//! `Saved` is stored as JSON, and has three parts: the counters and the *queue* of stream management, which holds the stanzas
+//! that the client has not acknowledged; the state that the client has set up, such as presence and carbons; and what the next
+//! home needs to know after a failover. `Saved::whole` captures a session for a restart or a move. `Saved::of` captures it for a
+//! mirror, which keeps the counters and the queue up to date separately. `restore` turns either form into a `Restored`.
+//!
+//! Members of different releases read each other's sessions, and ignore fields that they do not know. A session gets a higher
+//! `version` only if ignoring one of its fields would do harm, so that all other sessions survive an upgrade or a rollback.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -93,7 +101,8 @@ pub struct Saved {
     /// Set if it has missed stanzas, and must not be resumed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     gap: Option<Gap>,
-    /// For a device with push notifications: the time, in microseconds, up to which it has acknowledged all queued stanzas.
+    /// For a device with push notifications: when the newest stanza that it has acknowledged was queued, in Unix microseconds.
+    /// After a failover, the messages archived since then are compared with `queue`, to find any that the mirror has missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) acknowledged_to: Option<i64>,
 }
@@ -110,7 +119,8 @@ impl Hibernation {
     fn of(handle: &SessionHandle) -> Option<Hibernation> {
         let seconds = handle.push.resume_seconds();
         let since = handle.about.waits_since.load(Ordering::Relaxed);
-        // A session that is not resumable is saved only while its open stream moves to another member.
+        // `can_hibernate` requires push notifications and a resumable session. The second can be false here, because a session
+        // that is not resumable is saved too when its open stream moves to another member.
         handle
             .can_hibernate()
             .then_some(Hibernation { seconds, since })
@@ -138,7 +148,8 @@ struct SavedPresence {
 pub(crate) struct SavedDelivery {
     pub stanza: String,
     pub debt: Option<i64>,
-    /// Whether its origin is anything but `Origin::Direct`. All those origins are restored as `Origin::Copy`.
+    /// False if someone sent the stanza to this session or its account (`Origin::Direct`). True for all others, such as carbons,
+    /// stanzas from rooms and answers. These are all restored as `Origin::Copy`, which can be dropped without an error.
     pub copy: bool,
     /// When it was queued, in microseconds. Older versions do not save it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -157,7 +168,8 @@ pub struct Restored {
     pub debts: Vec<i64>,
     /// Bytes and stanzas its client has sent.
     pub sent: (u64, u64),
-    /// The messages that stayed in storage because the queue was full, each with whether another client has received it.
+    /// The positions of messages that stayed in storage because the queue was full, each with whether another client has
+    /// acknowledged it.
     pub left: Vec<(i64, bool)>,
     /// The debts that its account had acknowledged, if it is restored from a mirror.
     pub mirrored: Option<Acknowledged>,
@@ -170,7 +182,8 @@ pub struct Restored {
 /// The state of a session whose home has failed. It is needed when the client resumes.
 #[derive(Debug, Clone, Copy)]
 pub struct Orphaned {
-    /// The count of stanzas sent, as restored. The client's count is higher only if the failed home continued without its mirror.
+    /// The count of stanzas sent, as restored. A client that reports a higher count has received stanzas that the mirror lacks,
+    /// because the failed home continued without its mirror.
     pub sent: u32,
     /// Whether the failed home held presence back for the client.
     pub has_missed: bool,
@@ -201,7 +214,8 @@ impl Saved {
         let presence = handle.presence().zip(handle.priority());
         let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
         let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
-        // The fallback for `acknowledged_to`, which is zero until the client's first acknowledgement to this process.
+        // `sm.acknowledged_to` is zero until the client's first acknowledgement to this process. Until then, keep the value from
+        // the previous restore, or else use the start of the session.
         let earlier = sm
             .restored_acknowledged_to
             .unwrap_or(Timestamp::from_system(handle.since));
@@ -243,6 +257,8 @@ impl Saved {
                 .can_hibernate()
                 .then_some(sm.acknowledged_to.max(earlier).0),
         };
+        // Dropped presence and notifications count as a gap here. A running session would get them again, but the saved form does
+        // not record that they must be resent.
         saved.add_gap(handle.mailbox.gap_if_restored());
         saved
     }
@@ -344,7 +360,8 @@ fn handle(
     handle.with_seats(|seats| *seats = state.seats.clone());
     if let Some(presence) = &state.presence {
         handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
-        // The privacy list was loaded before this presence was accepted, so the saved one is complete.
+        // A session's presence is accepted only after its privacy list has been loaded. The saved list is therefore complete, and
+        // need not be read from the database again.
         handle.privacy.set_loaded();
     }
     Some(Arc::new(handle))

@@ -1,7 +1,10 @@
 //! Reads ejabberd 20 to 26: an SQL dump in either schema, or the output of `ejabberdctl export2sql`.
 //!
 //! The dump is read once. Most rows become a record at once. Those that must be joined with another table are *held* in a temporary
-//! database (`JoinBuffer`) until the end of the dump.
+//! database (`JoinBuffer`) until the end of the dump. The records, warnings and skipped rows all go to a `Sink`.
+//!
+//! ejabberd has two SQL schemas: one for a single host, and one with a `server_host` column. Each of its modules can also keep
+//! its data in Mnesia, Erlang's built-in database, instead of SQL. The module's tables are then empty in the dump.
 
 mod accounts;
 pub mod compressed;
@@ -39,12 +42,14 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     let mut rows = dump
         .rows(&[])?
         .of_one_database(|name| tables::find(name).is_some());
+    // The bytes of the file that have been reported as progress.
     let mut counted = 0;
     while let Some(row) = rows.next() {
         reader.row(&row?)?;
         source.progress.add(rows.position().saturating_sub(counted));
         counted = counted.max(rows.position());
     }
+    // The following messages concern the whole dump, not a line.
     reader.line = 0;
     if tables::MONGOOSEIM_TABLES
         .iter()
@@ -55,10 +60,12 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     for warning in dump.warnings() {
         reader.warn(&warning)?;
     }
-    // The output of `export2sql` has no end marker. But ejabberd fills these two tables together, and exports this one last.
+    // The output of `export2sql` has no end marker. But ejabberd fills these two tables together, and exports `vcard_search`
+    // after all other tables.
     if rows.tables().contains("vcard") && !rows.tables().contains("vcard_search") {
         reader.warn("the dump may be truncated: it lacks vcard_search, the table that export2sql writes last")?;
     }
+    // Join the held rows, and convert them to records.
     reader.contacts()?;
     reader.shared_groups()?;
     reader.privacy_lists()?;
@@ -90,11 +97,12 @@ impl<'a> Reader<'a> {
         if self.checked_tables.insert(table.name) {
             self.check_columns(table, row.columns())?;
         }
-        // Declare a kind of data complete only if its table has a row: a module with an empty table may be using Mnesia.
+        // `covers` declares that the dump has all of a host's data of these kinds, so a repeated import may remove what the dump
+        // lacks. It is declared only once the table has a row, because an empty table may mean that the data is in Mnesia.
         let covered: &[Kind] = match name {
             "rosterusers" => &[Kind::Contact, Kind::Request],
             "privacy_default_list" => &[Kind::Blocked, Kind::PrivacyList],
-            // ejabberd marks a banned account in this table, so the dump would show which accounts are disabled.
+            // For accounts, it means that the dump would show which ones are disabled. ejabberd marks a ban in this table.
             "private_storage" => &[Kind::Account],
             _ => &[],
         };
@@ -120,7 +128,7 @@ impl<'a> Reader<'a> {
         if outcome.is_ok() {
             return Ok(());
         }
-        // In the archive of a room, `username` is the room's address.
+        // The row has failed, so find its owner for the report. In the archive of a room, `username` is the room's address.
         let user = optional(row, "username").unwrap_or_default();
         let owner = match user.split_once('@') {
             Some((name, service)) => Owner::room(name, service),

@@ -1,10 +1,16 @@
 //! Sends a client the room's broadcasts that it missed while it was inactive (XEP-0352) or its mailbox (its outgoing queue) was
 //! full. They arrive in order and before anything newer. `read_position.rs` tracks how far each client is.
 //!
-//! A client is `Live` (up to date), `Inactive` (joins and leaves are held back) or `Behind` (catching up from the archive). Its
-//! read position has two parts: `position` in the archive, and `step`, the sequence number of the last broadcast that it got.
-//! A *frame* is one broadcast, and a *note* is the in-memory copy of one that is not archived. `Event::Lost` removes a client
-//! that cannot catch up.
+//! A *frame* is one broadcast. Archived frames can be read from the archive again. Of the others, the room can replay presence,
+//! subjects and its own announcements from memory. This file calls all of those *notes*. A client's read position therefore has
+//! two parts: `position` in the archive, and `step`, the sequence number of the last broadcast that it got.
+//!
+//! A client is in one of three states. `Live` is up to date. `Inactive` has all archived messages, but presence is held back
+//! until the client becomes active or a message must be sent. `Behind` means that its mailbox has refused a stanza. A background
+//! task (`read_next_page`) then waits for space, reads a page of the archive, and hands it to the room's task as `Work::Read`.
+//! `send_missed_page` sends it and requests the next. After the last page, the client gets its notes and is `Live` again.
+//!
+//! `Event::Lost` removes a client that cannot catch up, so that it joins again instead of silently missing something.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +54,7 @@ enum CatchUp {
     Impossible,
 }
 
+/// Reads the page of the room's archive that follows `after`.
 pub(crate) async fn read(
     storage: &dyn Storage,
     room: AccountId,
@@ -64,8 +71,8 @@ pub(crate) async fn read(
         .archive_query(room, &ArchiveFilter::default(), &page)
         .await?
         .rows;
-    // If the positions are consecutive, nothing was deleted, so the second query is skipped. During that query a busy room
-    // would move on, and the client would never catch up.
+    // If the positions follow `after` without a hole, nothing was deleted, so the query for the floor is skipped. During that
+    // query a busy room would move on, and the client would never catch up.
     let last = rows.last().map(|row| row.pos.0);
     let floor = if last == Some(after.0 + rows.len() as i64) {
         Position::default()
@@ -95,14 +102,15 @@ impl Task {
         }) else {
             return Effects::default();
         };
-        // A message that is not archived cannot be sent later.
+        // If the host does not archive this message, a client that misses it now can never get it.
         let is_lost = delivery::cannot_be_replayed(frame);
         // `refused` is `None` if the frame was not offered to the mailbox, because the client is inactive or behind.
         match (delivery_state, refused) {
             (DeliveryState::Live, None) => {
                 room.set_delivery_state(to.key, DeliveryState::Inactive(before.step));
             }
-            // `Owed` is a kind of full mailbox. A client that misses such a message is removed rather than left with a gap.
+            // The client cannot take such a message now, so it is removed rather than left with a gap. `Owed`, like `Full`, means
+            // that the mailbox has no space.
             (DeliveryState::Live, Some(Refused::Full | Refused::Owed))
             | (DeliveryState::Behind(_), _)
                 if is_lost =>
@@ -176,8 +184,9 @@ impl Task {
                     .filter(|to| to.bare_str() == self.jid.as_str());
                 let address: Option<&Jid> = in_room.next();
                 let mut out = Effects::default();
-                // A session that sent presence to the room assumes that it is inside. In a cluster (`is_member`), one without a
-                // seat was still joining when its server failed. It is not told, because its client will resend the join.
+                // A session that sent presence to the room assumes that it is inside. In a cluster (`is_member`), a session also
+                // records each completed join as a *seat*. One without a seat was still joining when its server failed. It is not
+                // told, because its client will resend the join.
                 let is_member = self.shared.sessions.peers.is_member();
                 if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
                     out.send(client, not_joined_presence(address));
@@ -200,7 +209,7 @@ impl Task {
     }
 
     /// Sends a client the missed joins, leaves and other broadcasts that are not archived, followed by `then`: a stanza with its
-    /// archive position, or with 0 if it has none.
+    /// archive position, or with 0 if it has none. The client is then `Live`, or `Behind` if its mailbox has refused a stanza.
     async fn send_missed_notes(
         &mut self,
         to: &Arc<SessionHandle>,
@@ -216,6 +225,7 @@ impl Task {
         let Some((Some(missed), live)) = state else {
             return CatchUp::Impossible;
         };
+        // Give `then` the room's newest step, and the notes the archive position 0, so that one loop can send both.
         let then = then.map(|stanza| (live.step, stanza));
         let missed = missed.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
         for (step, stanza) in missed.chain(then) {
@@ -231,7 +241,8 @@ impl Task {
         CatchUp::Complete
     }
 
-    /// Defers an update of an inactive client's own presence.
+    /// Defers an update of an inactive client's own presence, which is no reason to wake a phone. The update is not stored here.
+    /// Marking the client as `Inactive` makes it get the presence that has changed after this step when it wakes.
     pub(crate) fn defer_own_presence(&mut self, to: &SessionHandle) {
         if let Some(room) = self.room()
             && room.delivery_state(to.key) == Some(DeliveryState::Live)
@@ -241,7 +252,8 @@ impl Task {
         }
     }
 
-    /// Handles a client whose mailbox refused a stanza that was meant only for it.
+    /// Handles a client whose mailbox refused a stanza that was meant only for it. The client falls behind from its current read
+    /// position, unless it is behind already.
     pub(crate) fn handle_refusal(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
         let read_position = self
             .room()
@@ -266,10 +278,12 @@ impl Task {
         read_position: ReadPosition,
         refused: Refused,
     ) {
+        // A federated user has no session here that could be resumed, so it would never catch up.
         if refused == Refused::Closed {
             self.remove_if_federated(to);
         }
-        // The session was on another member and is gone. It is removed unless it rejoins within the grace period.
+        // The session was on another member and is gone. Start the timer that removes it unless it rejoins within the grace
+        // period.
         if to.mailbox.lost_since().is_some() {
             self.await_absent();
         }
@@ -317,8 +331,9 @@ impl Task {
         });
     }
 
-    /// Sends a client the page that was read for it. Rows that the room has not announced yet are left out: their commits are
-    /// still pending here, and the client gets them with everybody else or from the next page.
+    /// Sends a client the page that was read for it, and then reads the next page or completes the catch-up. The page can contain
+    /// rows that are committed, but that the room has not broadcast (*announced*) yet. They are left out, and the client gets
+    /// them with everybody else or from the next page.
     pub(crate) async fn send_missed_page(
         &mut self,
         to: &Arc<SessionHandle>,

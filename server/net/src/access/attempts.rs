@@ -1,11 +1,22 @@
 //! Limits on login attempts per account and per address, and the time that a refused client must wait.
 //!
 //! A wrong password counts against both its account and its address. The recent failures of one account or address are called its
-//! *history*. `history.rs` delays attempts before a limit is reached: such an attempt waits for its *turn*. `cluster_sync.rs`
-//! shares the results with other cluster members.
+//! *history* (`history.rs`). An attempt that a limit refuses does not learn whether its password is right.
+//! `cluster_sync.rs` shares the results with other cluster members.
 //!
-//! Many clients try each SASL mechanism in turn with the same password, which is one *round*. A *mark* is a hash by which a
-//! repeated wrong password is recognised. SCRAM does not reveal the password, so such a failure is marked by its time instead.
+//! Many clients try each SASL mechanism in turn with the same password, which is one *round*. One `Attempt` covers the whole
+//! round. A *mark* is a hash by which a repeated wrong password is recognised. SCRAM does not reveal the password, so such a
+//! failure is marked by its time instead.
+//!
+//! A forgotten device that keeps retrying an old password would use up the limit and lock the account's owner out. Its retries
+//! are therefore *paced*. After the first few failures, each additional one yields a period, `expected_for`, that grows with the
+//! account's failures. The attempt adds up these periods in the deadline `expected_until`. The response to the failure is delayed
+//! for only a few seconds of that time, because clients time out. The rest is imposed on the retry: when the attempt is dropped,
+//! the account's history records that one client is *expected back* until the deadline.
+//!
+//! A new attempt for that account may be the retry, so it gets a *ticket* and waits for its *turn* before its password is
+//! checked. Its turn comes when all deadlines have passed, or when somebody logs in. It also comes when the attempts outnumber
+//! the clients that are expected back. One of them must then be from another client, perhaps the owner's, so all of them proceed.
 
 mod cluster_sync;
 mod history;
@@ -140,9 +151,10 @@ pub struct Attempt {
     limits: AttemptLimits,
     /// Set while the attempt waits for its turn.
     ticket: Option<Ticket>,
+    /// Set once the attempt has had its turn, so that the other mechanisms of its round do not wait again.
     has_turn: bool,
-    /// Set after a failure: until this time, the next attempt for the account is assumed to be this client's retry, and is
-    /// delayed.
+    /// The time until which this client's retry must wait, if a failure has been paced. `Drop` passes it to the account's
+    /// history.
     expected_until: Option<Instant>,
     /// Whether it was counted in `State::failure_counts`. One round of mechanisms counts once.
     is_counted_for_report: bool,
@@ -280,7 +292,8 @@ impl Attempt {
         let Some(history) = state.accounts.histories.get_mut(&self.account) else {
             return Ok(());
         };
-        // The first call gets a ticket if the attempt may be the retry of a client that failed. Later calls check that ticket.
+        // The first call gets a ticket if the attempt may be the retry of a client that failed. Later calls hand the ticket back
+        // if the turn has come, and keep it otherwise. In both cases, an attempt without a ticket may proceed.
         match self.ticket.take() {
             None => self.ticket = history.arrive(now),
             Some(ticket) if history.may_proceed(&ticket, now) => history.leave(ticket),
@@ -306,7 +319,7 @@ impl Attempt {
     }
 
     /// Counts a wrong password, and returns how long to delay the response. It counts immediately, because the delay itself
-    /// reveals the failure.
+    /// reveals the failure. `password` is `None` if the mechanism has not revealed the password.
     ///
     /// # Errors
     /// How long to wait before the next attempt. The response must reveal nothing else.
@@ -324,7 +337,8 @@ impl Attempt {
             repetitions: 0,
             address: self.address.ip,
         };
-        // How long this client's retry will be delayed. Only the account's history paces attempts, not the address's.
+        // The time that this failure adds to the wait before the client's retry. It is zero for the first few failures. Only the
+        // account's history paces attempts, so the period that the address's history returns is ignored.
         let mut expected_for = Duration::ZERO;
         if let Some(history) = state.accounts.histories.get_mut(&self.account) {
             expected_for = history.count(failure, limits.rate(limits.per_account));
@@ -335,7 +349,9 @@ impl Attempt {
         let (mark, again) = (failure.mark, failure.repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
-        // Delay only once per round of mechanisms.
+        // Only the first paced failure of a round delays its response, so that a client with several mechanisms does not time
+        // out. Every paced failure extends the deadline for the retry. The response's delay is part of that wait, not added to
+        // it.
         let is_first_failure = self.expected_until.is_none();
         if !expected_for.is_zero() {
             let from = self.expected_until.unwrap_or(now).max(now);
@@ -359,13 +375,16 @@ impl Attempt {
         let (mark, again) = (password, repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
-        // The client's retries are recognised by their password, so other attempts need not be delayed in its place.
+        // This client reveals its password, so its retries are recognised and delayed here. It need not be expected back, which
+        // would also make the account's other clients wait.
         self.expected_until = None;
-        // The first repetition may be manual, and is not delayed.
+        // The first repetition may be manual, and is not delayed. Each additional one waits a second longer.
         Some(Duration::from_secs(u64::from(repetitions) - 1).min(MAX_FAILURE_DELAY))
     }
 
-    /// Removes the failure that was counted at `at`, because another failure had the same password.
+    /// Removes a SCRAM failure that was counted at `at`, and is therefore marked by that time. Call it when a later mechanism of
+    /// the round reveals the password, and the failed SCRAM proof turns out to have been made with it. The password then counts
+    /// once, under its own mark, however many mechanisms have tried it.
     pub fn retract_failure(&self, at: Instant) {
         let mark = self.attempts.mark_of_attempt(at);
         let mut state = self.attempts.state.lock();
@@ -378,7 +397,8 @@ impl Attempt {
         state.share_result(self, at, Outcome::GivenBack { mark });
     }
 
-    /// Counts a login; its account's failed attempts are forgotten.
+    /// Counts a login, forgets the account's failed attempts, and remembers the address as known for the account. The failures of
+    /// the address stay.
     pub fn succeeded(mut self, now: Instant) {
         self.expected_until = None;
         let (account, address) = (&self.account.jid, self.address.ip);
@@ -405,6 +425,7 @@ impl Drop for Attempt {
                 history.leave(ticket);
             }
             if let Some(until) = self.expected_until {
+                // The client has failed and left, so the account's next attempt may be its retry.
                 history.expect_back(until);
             }
         }

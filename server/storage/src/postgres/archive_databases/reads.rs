@@ -1,7 +1,13 @@
 //! Reads that span the main database and an archive database. The same statements run on both, and their results are joined. An
 //! owner's *recent* rows are those in the main database, and its *moved* rows those in the archive database.
 //!
-//! An *owner* is an account or a room. Its *placement*, a row in the main database, says which rows have moved, and where to.
+//! An *owner* is an account or a room. Its *placement*, a row in the main database, says which rows have moved, and where to. The
+//! moved rows are those with positions above `deleted_up_to`, up to and including `moved_up_to`. An archive database can also
+//! hold earlier rows that retention has deleted, and copies of later rows that are still in the main database. Every read of it
+//! is therefore restricted to that range. The *mover* is the background task that moves rows.
+//!
+//! `read_archive` reads the recent rows and the placement first, and the moved rows only if the answer needs them. `Page`, `Keys`
+//! and `Peers` are the queries that it can run. A `Lease` is a connection that is borrowed from a pool.
 
 use std::collections::BTreeMap;
 
@@ -53,8 +59,8 @@ pub(in crate::postgres) enum Source {
 }
 
 impl Postgres {
-    /// Reads an owner's recent rows and, if necessary, its moved rows. If the archive database fails, it starts again on the
-    /// primary, because the placement may have been outdated.
+    /// Reads an owner's recent rows and, if necessary, its moved rows. If the archive database fails, it starts again on the main
+    /// database's primary server, because the placement may have been outdated.
     pub(in crate::postgres) async fn read_archive<R: Read>(
         &self,
         owner: AccountId,
@@ -72,6 +78,8 @@ impl Postgres {
                 return Ok(recent);
             };
             // If the archive database failed in the previous round, retry only if the owner's moved rows have changed since.
+            // Otherwise give up, and return the recent rows alone if they are a correct answer or the caller accepts a partial
+            // one.
             if let Some((_, error)) = failed
                 .take()
                 .filter(|(earlier, _)| earlier.has_same_moved_rows(&placement))
@@ -150,8 +158,9 @@ impl Postgres {
         owner: AccountId,
         read: &R,
     ) -> Result<(R::Output, Option<Placement>), Error> {
-        // Without archive databases, a snapshot is usually unnecessary. Another member may have one configured already, so check
-        // for a placement. Placements are deleted only with their owner, so it is enough to check after the read.
+        // If this member has no archive databases, a snapshot is usually unnecessary. But another member may have one configured
+        // already, and may have moved rows. Placements are deleted only with their owner, so if there is none after the read, no
+        // row had moved during it. If there is one, read again in a snapshot.
         if !self.databases.is_configured() {
             let recent = read.run(&mut main, owner, None).await?;
             let placed =
@@ -196,6 +205,8 @@ impl Read for Page<'_> {
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<ArchivePage, Error> {
+        // A search by time assumes that time increases with position, so it must know the *clock steps*: the periods in which the
+        // system clock was set back. Only the main database records them, so the placement carries them to the archive database.
         if let Some(placement) = moved {
             let filter = placement.restrict(self.filter);
             return archive_query::page(
@@ -211,7 +222,8 @@ impl Read for Page<'_> {
         archive_query::page(lease, owner, self.filter, self.request, &steps).await
     }
 
-    /// Moved rows are older, so a backward page needs them only if the recent rows have run out. A count needs them too.
+    /// Moved rows are older, so a forward page needs them if it starts among them. A backward page needs them only if the recent
+    /// rows have run out: `complete` means that there are no more rows in the page's direction. A count needs them too.
     fn needs_moved(&self, recent: &ArchivePage, placement: &Placement) -> bool {
         let needs_rows = match self.request.direction {
             Direction::Forward => self
@@ -237,9 +249,11 @@ impl Read for Page<'_> {
             (moved, recent)
         };
         page.count = count.filter(|count| *count <= u64::from(request.count_max));
+        // The first database has more rows than fit, so the page does not reach the other one.
         if !page.complete {
             return page;
         }
+        // Pages are in ascending order in both directions, but a backward page must be filled with the newest rows first.
         if is_backward {
             rest.rows.reverse();
         }
@@ -259,7 +273,8 @@ impl Read for Page<'_> {
         page
     }
 
-    /// A backward page may end with the oldest recent row. Only the query for the next page then fails.
+    /// A backward page that has some recent rows and needs no count is still correct. It ends early, with the oldest recent row,
+    /// and only the query for the next page fails. An empty page would give the client no row to continue from.
     fn mark_incomplete(&self, recent: &mut ArchivePage) -> bool {
         recent.complete = false;
         recent.is_cut_short = true;
@@ -323,6 +338,7 @@ impl Read for Peers<'_> {
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
+        // The range of positions to search, exclusive at both ends.
         let (low, high) = moved.map_or((0, i64::MAX), |placement| {
             (placement.deleted_up_to, placement.moved_up_to + 1)
         });
@@ -343,6 +359,7 @@ impl Read for Peers<'_> {
 
     fn join(&self, moved: Self::Output, recent: Self::Output) -> Self::Output {
         let mut all = BTreeMap::from_iter(moved);
+        // For a peer that is in both databases, the recent row is newer, and replaces the moved one.
         all.extend(recent);
         all.into_iter().take(self.limit as usize).collect()
     }
