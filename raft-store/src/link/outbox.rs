@@ -1,4 +1,10 @@
-//! The write buffer of a connection.
+//! The write buffer of a connection. Senders append frames, and one writer task takes all of them at once.
+//!
+//! The connection carries the store's own requests, replies and control messages, and also *channels*, the application's named
+//! streams of frames. Three limits apply to the frames that the writer has not taken yet. Channel frames must wait at
+//! `OUTBOX_CHANNELS_BYTES` (256 KiB), and requests only at `OUTBOX_BYTES` (1 MiB), so that busy channels leave room for requests.
+//! Replies and control messages never wait. A peer that does not read them could therefore fill the buffer without limit, so the
+//! connection's reader closes the connection above `OUTBOX_CEILING_BYTES` (8 MiB).
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -7,15 +13,16 @@ use super::frame::{self, HEAD_BYTES};
 use crate::limits::{OUTBOX_BYTES, OUTBOX_CEILING_BYTES, OUTBOX_CHANNELS_BYTES};
 use crate::notifier::Notifier;
 
-/// A buffer with up to this capacity is reused.
+/// The writer's buffer is reused up to this capacity. A larger one is freed, so that a burst does not hold memory for ever.
 const MAX_REUSED_BYTES: usize = 512 * 1024;
 
 /// Buffers the outgoing frames of one connection, so that they are written together.
 #[derive(Default)]
 pub(super) struct Outbox {
     waiting: Mutex<Waiting>,
-    /// Only the writer waits on this.
+    /// Wakes the writer, which is the only task that waits on this.
     filled: Notify,
+    /// Wakes the senders that wait for room.
     drained: Notifier,
 }
 
@@ -23,7 +30,7 @@ pub(super) struct Outbox {
 struct Waiting {
     frames: Vec<u8>,
     closed: bool,
-    /// Whether a sender is waiting for space.
+    /// Whether a sender is waiting for room. If none is, the writer need not notify `drained`.
     has_waiter: bool,
 }
 
@@ -35,7 +42,8 @@ pub(super) enum Put {
 }
 
 impl Outbox {
-    /// Appends a frame, ignoring the size limit. Returns `false` if the connection has closed.
+    /// Appends a frame without checking any limit, and wakes the writer. The sender of a request awaits `room` first. Returns
+    /// `false` if the connection has closed.
     pub(super) fn put(&self, frame: &[u8]) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.closed {
@@ -52,7 +60,7 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// Whether the peer keeps reading. `false` once the unsent frames exceed the hard limit.
+    /// Whether the peer keeps reading. `false` once the unsent frames exceed `OUTBOX_CEILING_BYTES`.
     pub(super) fn is_read(&self) -> bool {
         self.waiting.lock().frames.len() <= OUTBOX_CEILING_BYTES
     }
@@ -74,7 +82,8 @@ impl Outbox {
         Put::Done
     }
 
-    /// Waits until there is room, or the connection has ended.
+    /// Waits until there is room for a request, or the connection has ended. It reserves nothing, so concurrent senders can
+    /// exceed the limit.
     pub(super) async fn room(&self) {
         self.below(OUTBOX_BYTES).await;
     }

@@ -1,4 +1,13 @@
 //! Compares what was acknowledged with what was stored and delivered.
+//!
+//! Accounts are identified by numbers, and a `Message` by its sender, its recipient and a number that counts the messages between
+//! the two. Its `SendOutcome` decides what must have happened to it. An `Acknowledged` message must be archived and delivered. A
+//! `Refused` one was bounced as not stored, and must not be archived. A message that is only `Sent` got no answer, and an
+//! `Unconfirmed` one got an error which says that it may have arrived. These two may be lost, but must be delivered if they are
+//! in the recipient's archive.
+//!
+//! A `Route` is the way in which a message reached a resource: immediately (`Live`), later with a delay stamp, as a carbon copy
+//! (`Copied`), or from an archive query.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -162,7 +171,7 @@ pub struct Observations {
     pub rooms: Option<RoomObservations>,
     /// The check of presence and occupant lists.
     pub presence: Comparison,
-    /// The guarantees that were broken for sleeping phones.
+    /// Descriptions of the guarantees that were broken for sleeping phones. Each counts as one undelivered message.
     pub phones: Vec<String>,
 }
 
@@ -192,6 +201,9 @@ async fn archives(
 }
 
 /// Compares the observations with the archives. `remote_storage` is the remote server's storage, if there is one.
+///
+/// `received` has each account's messages in the order of their first arrival at any resource, without carbon copies. `orders`
+/// has a separate list for each resource and route, including carbon copies.
 pub async fn verdict(
     observations: &Observations,
     storage: &dyn Storage,
@@ -235,8 +247,8 @@ pub async fn verdict(
         .iter()
         .filter(|(message, _)| !accounts.may_miss_messages.contains(&message.recipient));
     judge_deliveries(&mut verdict, guaranteed, &delivered, &in_archives);
-    // With two resources, messages that one never acknowledged may reach the other after newer
-    // ones. Only live messages must be in order for every account.
+    // With two resources, messages that one never acknowledged may reach the other after newer ones. So the order across all
+    // routes is checked only for accounts with one resource. Live messages and carbon copies must always be in order.
     for account in &accounts.single_resource {
         if let Some(messages) = received.get(account) {
             verdict.check_send_order(&format!("at account {account}"), messages);

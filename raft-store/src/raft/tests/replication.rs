@@ -1,7 +1,12 @@
 //! Replication and elections among a few members, one fault at a time.
 //!
-//! `World::with_voters(seed, count)` starts a cluster with ids from 1, and `put(bytes)` commits a value of that size. A leader
-//! without a quorum goes *mute*: it stops sending appends. A member that lost acknowledged data is *barred* from all traffic.
+//! `World::with_voters(seed, count)` starts a cluster with ids from 1, and `put(bytes)` commits a value of that size. `leader`
+//! waits for a leader with a quorum. `wait_until_settled` waits until all running members have the same state, with every
+//! committed value. These calls panic if they wait too long, so they are assertions too. `terms` is the set of the running
+//! members' terms; if it is unchanged, nobody has started an election.
+//!
+//! A leader without a quorum goes *mute*: it stops sending appends. A member that lost acknowledged data is *barred* from all
+//! traffic. Closing a member's *gate* pauses all its tasks.
 
 use std::time::Duration;
 
@@ -55,6 +60,8 @@ async fn the_leader_is_killed_and_another_follows_within_two_seconds() {
     }
 }
 
+/// `elect_if` checks a precondition and then starts an election. If the member granted a vote in between, its election would take
+/// a still higher term and compete with the candidate that it has just voted for.
 #[tokio::test(start_paused = true)]
 async fn no_vote_is_granted_between_the_check_and_the_election() {
     let mut world = World::with_voters(16, 3).await;
@@ -63,6 +70,7 @@ async fn no_vote_is_granted_between_the_check_and_the_election() {
     let follower = (1..=3).find(|id| *id != leader).expect("a follower");
     let other = (1..=3).rev().find(|id| *id != leader).expect("a follower");
     (1..=3).for_each(|id| world.cut_off(id));
+    // A voter refuses votes for 900 ms after it has heard from its leader. Wait until it could grant one.
     sleep_ms(950).await;
     let core = world.member(follower).core.clone();
     let before = core.vote_state().await.expect("it runs").vote;
@@ -79,6 +87,7 @@ async fn no_vote_is_granted_between_the_check_and_the_election() {
         inbox.serve(MemberId(other), Request::Vote { vote, last })
     );
     assert_eq!(began, Some(true));
+    // Granting the vote first and starting the election afterwards would have raised the term by two.
     let now = core.vote_state().await.expect("it runs").vote;
     assert_eq!(now.term, before.term + 1, "{now:?} {reply:?}");
     let second_election = core.elect_if(|now| now.vote == before).await;
@@ -164,7 +173,8 @@ async fn a_slow_disk_changes_no_term() {
     }
 }
 
-/// Appends shrink so that the peer can acknowledge each within a heartbeat.
+/// A peer's *budget* is the size limit of one append to it, `APPEND_BYTES` at most. The leader lowers it so that the peer can
+/// acknowledge each append within a heartbeat.
 #[tokio::test(start_paused = true)]
 async fn a_peer_with_a_slow_disk_is_sent_less_at_once() {
     for millis in [150, 400] {
@@ -315,6 +325,9 @@ async fn large_entries_are_cut_to_what_a_peer_takes() {
     world.wait_until_settled(TIMEOUT).await;
 }
 
+/// openraft replicates to each peer in a separate task, a *stream*, and does not notice if that task panics. The peer would
+/// silently fall behind, so the leader stops itself when a stream has sent nothing for three seconds. `fatal` receives the reason
+/// why a member has stopped.
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_is_stuck_ends_the_leader() {
     let mut world = World::with_voters(13, 3).await;
@@ -361,7 +374,7 @@ async fn a_follower_without_space_holds_entries_back_and_stays_a_voter() {
     let (leader, terms) = (world.leader(TIMEOUT).await, world.terms());
     let full = (1..=3).find(|id| *id != leader).expect("a follower");
     let disk = world.disks[&MemberId(full)].clone();
-    // The disk has room for two segments, but not for a third.
+    // Log segments have 1 MiB here. The disk has room for two of them, but not for a third.
     disk.set_capacity_bytes(3 << 20);
     for _ in 0..60 {
         world.put(60_000).await;

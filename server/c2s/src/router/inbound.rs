@@ -1,9 +1,19 @@
 //! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
 //! same writer and the same replies. In a cluster, they are first forwarded to the member that serves the addressee, its *home*.
 //!
-//! A *doubt* marks a message that may be a resend, and must be compared with the stored messages first. `peers.enter` returns a
-//! guard that keeps an address on this member or, as its error, the slot to forward to. `Turn::Admitted` tells the router that
-//! such a guard is already held, and `Turn::Now` that it is not.
+//! `peers.enter` returns a guard that keeps an address on this member or, as its error, the slot to forward to. `Turn::Admitted`
+//! tells the router that such a guard is already held, and `Turn::Now` that it is not. A sender has no session here, so the
+//! router gets a stand-in for one, a *visitor*.
+//!
+//! A remote server may resend messages after its stream has broken, possibly on a stream to another member. For some minutes
+//! after such an event, the *check period*, the router therefore compares each message with those that the recipient already has
+//! from that sender. It reads their digests, or *keys*, from storage and caches them for the period. `resends.federation` holds
+//! this state, and this file keeps it up to date.
+//!
+//! A check period has one of two origins. A member starts one itself from the events of its own streams. A home cannot see the
+//! streams of other members, so a member that forwards a message during its check period attaches a *doubt*. The doubt starts a
+//! period for that sender at the home, with a separate cache, and that period overrides the one of the home's own streams. A
+//! sender's messages can switch between the two paths, so each path clears the state of the other that it makes outdated.
 
 use std::sync::Arc;
 
@@ -55,7 +65,8 @@ impl InboundRoute for Router {
         self.refuse_arrival(stanza, &error);
     }
 
-    /// Bounces an outbound stanza. Returns false if the error could not be stored, so that the stanza must stay in the outbox.
+    /// Bounces an outbound stanza. Returns false if the error could not be stored, so that the stanza must stay in the outbox,
+    /// the database queue of stanzas that their remote server has not confirmed.
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             self.metrics.stanza_error(&error);
@@ -77,7 +88,8 @@ impl InboundRoute for Router {
             let Some(reply) = error_reply(stanza, &error) else {
                 return true;
             };
-            // Only errors for outbox stanzas are stored. `Some(false)` means not stored, and `None` a database failure.
+            // Only errors for outbox stanzas are stored. `Some(false)` means that the error need not be stored or has no account
+            // to be stored for, and `None` that storing it has failed.
             let stored = match outbound.outbox_seq {
                 Some(_) => self.store_error_for_sender(&reply).await,
                 None => Some(false),
@@ -134,7 +146,8 @@ impl Router {
             .flatten();
         let addressee = wrapped.as_ref().and_then(Stanza::from).unwrap_or(to);
         let peers = &self.sessions.peers;
-        // Ban lists are handled by the keeper, the member that runs the cluster's singleton services.
+        // Notifications from a subscribed ban list are handled by the keeper, the member that runs the cluster's singleton
+        // services.
         let slot_guard = if self.rooms.ban_lists().is_notice(to, &stanza) {
             peers.enter_slot(Slot::KEEPER)
         } else {
@@ -142,10 +155,10 @@ impl Router {
         };
         match slot_guard {
             // Keep the addressee on this member, and handle one message of this sender at a time, because a stream on another
-            // member may carry the same message.
+            // member may carry the same message. The sender's *lane* is the queue in which such forwarded stanzas wait.
             Ok(_slot_guard) if may_be_stored(&stanza) => {
                 let _lane = peers.hold_inbound_lane(from).await;
-                // The local stream decides whether this is a possible duplicate, not an earlier report from another member.
+                // This message came on a local stream, whose check period must apply. An earlier doubt would override it.
                 self.resends.federation.forget_reported_doubt(from);
                 self.handle_locally(stanza, Turn::Admitted).await;
             }
@@ -161,9 +174,11 @@ impl Router {
                 };
                 let answer = peers.ask(slot, &arrived);
                 if arrived.route().is_lasting {
-                    // Presence is forwarded without a timeout. `handled` waits only briefly, so as not to block the stream.
+                    // Available and unavailable presence is *lasting*: it is forwarded without a timeout, because nothing would
+                    // repair its loss. `handled` waits only briefly for the answer, so as not to block the stream.
                     handled([answer]).await;
                 } else if answer.get().await.is_none() {
+                    // The home has not answered, so tell the sender that the stanza may or may not have arrived.
                     self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
                 }
             }
@@ -178,14 +193,17 @@ impl Router {
             return self.handle_locally(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;
-        // This process received the stanza itself, and only a remote server can have resent it. The local streams detect that.
+        // The stanza came on one of this process's own streams and was forwarded back to it, so treat it like any stanza from a
+        // local stream. The exception is a *repeated* doubt, which says that the duplicate may have arisen within the cluster,
+        // for example in a failover. The local streams know nothing of that.
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
             doubts.forget_reported_doubt(from);
             return self.handle_locally(stanza, Turn::Admitted).await;
         }
-        // Record the doubt, or its absence, for the duplicate check of this message.
+        // A doubt starts or extends the sender's check period, and a message without one normally ends it.
         doubts.tell(from, run, doubt.as_ref());
-        // A local stream may carry the same message, before or after this one. Its cache of recent messages would lack this one.
+        // A local stream may carry the same message again, and the keys cached for local streams would not include this one. Drop
+        // them, so that they are read from storage, and drop them again in case they were read before this message was stored.
         doubts.forget_stream_keys(from, to);
         self.handle_locally(stanza.clone(), Turn::Admitted).await;
         doubts.forget_stream_keys(from, to);
@@ -215,7 +233,8 @@ impl Router {
             }
             return;
         }
-        // Chat messages need not wait: if the session's queue is full, they are read from storage later.
+        // Slow the sender down to the speed of the recipient's clients. Chat messages need not wait: if a session's queue is
+        // full, they are read from storage later.
         if matches!(destination, Destination::Account(_))
             && stanza.message_type() != MessageType::Chat
         {
@@ -236,7 +255,7 @@ impl Router {
             return;
         }
         let visitor = self.remote_domains.visitor(from);
-        // Refuse a stanza that would cross a barrier.
+        // Refuse a stanza that would cross a barrier, a host's restriction on whom its users can reach.
         if self.refuse_separated(&visitor, &stanza) {
             return;
         }
@@ -331,8 +350,8 @@ impl Router {
         if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
             return Ok(());
         }
-        // A joined room is not a stranger: the account has sent it presence. Blocked senders are refused later, and must not use
-        // up the limits of others.
+        // A joined room is not a stranger: the account has sent it presence, so `may_see` is true. Blocked senders are refused
+        // later, and must not use up the limits of others.
         if self.presence.may_see(&account, &from.bare()) == Some(true)
             || cache.is_some_and(|cached| !cached.allows(from, PrivacyList::Skip))
         {
@@ -344,7 +363,8 @@ impl Router {
             .count(limits, from.domain(), account, now)
     }
 
-    /// Routes a stanza whose sender has no local session, and waits until it is handled.
+    /// Routes a stanza whose sender has no local session, and waits until it is handled. A `Step::Run` may only load data that
+    /// the router lacks, such as an account. Its outcome is then not `Done`, and the loop routes the stanza again.
     pub(super) async fn route_and_wait(
         &self,
         from: &Arc<SessionHandle>,
@@ -356,8 +376,9 @@ impl Router {
                 Step::Done => return,
                 Step::Committing(stored) => {
                     let stored = stored.await;
-                    // `Ok(Err(_))` means certainly not stored, and `Err(_)` unknown. The duplicate check forgets its cached
-                    // messages in both cases, so that it does not drop the next attempt.
+                    // `Ok(Err(_))` means certainly not stored, and `Err(_)` unknown. The duplicate check may already have cached
+                    // this message's key. Drop the cache in both cases, so that the sender's next attempt is compared with what
+                    // was really stored.
                     if !matches!(stored, Ok(Ok(_))) {
                         if let Some(to) = stanza.to() {
                             self.resends.federation.forget(&from.full, to);

@@ -1,4 +1,8 @@
-//! Decides whether a group chat message mentions an account, as far as the server can tell.
+//! Decides whether a group chat message mentions an account, as far as the server can tell. This matters for a device that wants
+//! push notifications from a room only for mentions.
+//!
+//! A room of this server first looks for mentions itself, because it can resolve occupant ids (XEP-0421) and knows who may
+//! mention everybody. The verdict here is needed only if the room has not found the account, or is on another server.
 
 use std::sync::Arc;
 
@@ -17,15 +21,16 @@ const SEARCHED_MAX: usize = 4_000;
 pub(super) enum Verdict {
     Notify,
     Skip,
-    /// Only the app can tell.
+    /// Only the app can tell. The device is woken only if that is possible without an alert.
     Undecided,
 }
 
 /// The parts of a message that can mention somebody. They are extracted once for all recipients.
 #[derive(Debug)]
 pub struct Mentions {
+    /// Whom the message names explicitly, in mentions (XEP-0513), references (XEP-0372) or as the author that it replies to.
     targets: Vec<Mentioned>,
-    /// In lower case.
+    /// The start of the body, in lower case.
     text: String,
     /// Whether a part of the message was not read, because it is encrypted or too long.
     is_partial: bool,
@@ -61,18 +66,24 @@ impl Mentions {
         }
     }
 
-    /// Whether the message refers to the account or one of its nicknames, or has such a nickname in its text.
+    /// Whether the message refers to the account or one of its nicknames, or has such a nickname in its text. `room` is the
+    /// room's bare JID, and `nicks` are the nicknames that the account is known to use there.
     pub(super) fn verdict(&self, account: &BareJid, room: &str, nicks: &[&str]) -> Verdict {
         let is_own = |jid: &Jid| match jid.resource() {
             Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
             _ => jid.bare_str() == account.as_str(),
         };
+        // In a remote room, the account may use a nickname that this server does not know.
         let mut is_undecided = self.is_partial || (self.is_remote && nicks.is_empty());
         for target in &self.targets {
             match target {
                 Mentioned::Address(jid) if is_own(jid) => return Verdict::Notify,
                 Mentioned::Address(_) => {}
+                // A local room has already resolved this occupant id, and it was not the account's. The ids of a remote room
+                // cannot be resolved here.
                 Mentioned::Occupant(_) => is_undecided |= self.is_remote,
+                // `Channel` is everybody in the room, but this code cannot tell whether the sender may alert them all. `Unknown`
+                // is another group, or a user whose address is not given.
                 Mentioned::Channel | Mentioned::Unknown => is_undecided = true,
             }
         }
@@ -95,6 +106,8 @@ pub fn is_unspaced(c: char) -> bool {
     )
 }
 
+/// Whether `word` occurs in `text`, other than as a part of a longer word. Scripts without spaces do not show where words end, so
+/// next to one of their characters any position counts as a boundary.
 fn has_word(text: &str, word: &str) -> bool {
     let continues = |c: char| c.is_alphanumeric() && !is_unspaced(c);
     let stands_alone = |(at, _): (usize, &str)| {

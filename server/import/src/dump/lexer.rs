@@ -1,4 +1,10 @@
-//! Splits SQL text into tokens. The dialects differ in how strings are escaped.
+//! Splits SQL text into tokens. The dialects differ in how strings are escaped. The dialect is unknown at first, and is set by
+//! the first clue in the dump, such as a tool's header or a backtick.
+//!
+//! Strings and comments are read with `Input::until(stops, text, limit)`. It reads through the next of two stop bytes, or the
+//! next line feed, and returns that byte; `None` means the end of the file. A caller that needs only one stop byte names it
+//! twice. The bytes before the stop are appended to `text`, until it is one byte longer than `limit`. The rest is discarded, so
+//! that a huge value cannot exhaust the memory, and the extra byte shows that the limit was exceeded.
 
 use super::MAX_ROW_BYTES;
 use super::input::{Input, TRUNCATED};
@@ -14,7 +20,7 @@ pub(super) enum Dialect {
     Sqlite,
     /// One statement per line, without a semicolon.
     Hsqldb,
-    /// The output of `export2sql`.
+    /// The output of ejabberd's `export2sql` command.
     Ejabberd,
 }
 
@@ -39,8 +45,9 @@ pub(super) struct Lexer {
     pub text: Vec<u8>,
     /// The line on which the last token starts.
     pub line: u64,
-    /// Whether the last token is the first of its line.
+    /// Whether the last token is the first of its line. In some dialects, that ends the previous statement.
     pub starts_line: bool,
+    /// A token that was put back, and is returned next. Its content is still in `text`.
     unread: Option<Token>,
 }
 
@@ -126,7 +133,7 @@ impl Lexer {
             self.starts_line = self.line > line_before;
             match self.input.take()? {
                 None => return Ok(Token::End),
-                // Brackets quote names in SQLite.
+                // Brackets quote names in SQLite. They are skipped like whitespace, so the name is read as a word.
                 Some(b'[' | b']') => {}
                 Some(byte) if byte.is_ascii_whitespace() => {}
                 Some(byte) => break byte,
@@ -143,7 +150,7 @@ impl Lexer {
             }
             b'-' if self.input.take_if(b'-')? => self.line_comment(),
             b'/' if self.input.take_if(b'*')? => self.block_comment(),
-            // A command of psql, such as \connect.
+            // A command of psql, such as \connect, is treated as a comment.
             b'\\' => self.line_comment(),
             b'$' if self.dialect == Dialect::Postgres => self.dollar_quoted(),
             _ if is_word(byte) => self.word(byte),
@@ -185,12 +192,14 @@ impl Lexer {
         Ok(Token::String)
     }
 
+    /// Reads the rest of a string or a quoted name into `text`, and resolves its escapes.
     fn quoted(&mut self, quote: u8, backslashes: bool) -> Result<(), String> {
         let stops = [quote, if backslashes { b'\\' } else { quote }];
         loop {
             let stop = self.input.until(stops, &mut self.text, MAX_ROW_BYTES)?;
             match stop.ok_or(TRUNCATED)? {
                 b'\n' => {
+                    // If the file's line ends were converted to CRLF, so were those within strings. Undo that.
                     if self.input.crlf && self.text.len() <= MAX_ROW_BYTES {
                         self.text.pop_if(|byte| *byte == b'\r');
                     }
@@ -244,7 +253,8 @@ impl Lexer {
         }
     }
 
-    /// Skips `$tag$ … $tag$`, in which `pg_dump` writes the bodies of functions.
+    /// Skips `$tag$ … $tag$`, in which `pg_dump` writes the bodies of functions. The content is not needed, so it is read with a
+    /// limit of 0, and the whole is returned as one `$` symbol.
     fn dollar_quoted(&mut self) -> Result<Token, String> {
         let tag = self.dollar_tag()?;
         if self.input.take_if(b'$')? {
@@ -272,7 +282,8 @@ fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
 }
 
-/// Whether this raw string is consistent with ejabberd's backslash escaping. If not, the dump's backslashes are literal.
+/// Whether this raw string is consistent with ejabberd's backslash escaping: each backslash starts one of its escapes, and no
+/// double quote, line feed or tab is unescaped. If not, the dump's backslashes are literal.
 pub(super) fn could_be_escaped(text: &str) -> bool {
     let mut bytes = text.bytes();
     while let Some(byte) = bytes.next() {

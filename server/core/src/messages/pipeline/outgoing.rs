@@ -19,7 +19,10 @@ pub(super) struct Outgoing<'a> {
     pub(super) config: &'a Config,
     pub(super) from: &'a Jid,
     pub(super) to: &'a Jid,
+    /// The sender's account. `None` if the sender has none on this server, or if another member processes the sender's side.
     pub(super) sender: Option<&'a CachedAccount>,
+    /// Whether this member processes the sender's side, the recipient's, or both. In a cluster, each side is processed by the
+    /// member that serves its account.
     pub(super) sides: Sides,
     pub(super) is_to_room: bool,
 }
@@ -51,12 +54,21 @@ impl Outgoing<'_> {
             .build()
     }
 
-    /// The key for recognising a duplicate of a message that has no archive row to compare it with. The key belongs to the
-    /// sender's account, or to the recipient's if the sender is a host, or is on a remote server or another member.
+    /// The *resend key* of a message to a local recipient: a digest that is stored with the message if no archive row will exist
+    /// to compare a duplicate with.
+    ///
+    /// `rows` are the rows that will be stored: the sender's archive row (`outgoing`), if any, and then the recipient's. The
+    /// recipient's row is not `archived` if it is only kept until delivery. A message without rows is not stored, and gets no
+    /// key.
     pub(super) fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
         let (first, now) = (rows.first()?, eider_base::clock::timestamp);
         match self.sender {
+            // A local client's resends are compared with what its own account has sent. If the first row is the recipient's,
+            // there is no outgoing row for that, so the sender's account gets a key.
             Some(cached) if !first.outgoing => resend_key(cached.id, stanza, now()),
+            // Without the sender's account, the only row is the recipient's, and resends are compared with what the recipient has
+            // received. The recipient gets a key if that row is not archived, and the message comes from another member, a remote
+            // server or this server itself.
             None if !first.archived
                 && (self.sides == Sides::Recipient
                     || self.is_from_remote_domain()
@@ -79,7 +91,8 @@ impl Outgoing<'_> {
         self.from.is_bare() && self.config.host(self.from.domain()).is_some()
     }
 
-    /// Whether the sender may not set this element: a stanza-id by either local account, a carbon, or a delay by a local host.
+    /// Whether the sender may not set this element: a stanza-id without `by` or in the name of the recipient or a local sender, a
+    /// carbon, or a delay in the name of a local host.
     fn is_forged(&self, child: &Child<'_>) -> bool {
         match (child.ns.as_ref(), child.name) {
             (ns::STANZA_ID, "stanza-id") => child.element().attr("by").is_none_or(|by| {

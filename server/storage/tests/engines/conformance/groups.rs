@@ -1,7 +1,8 @@
 //! Shared groups and the user search on either engine.
 //!
-//! The members of a shared group are automatically each other's contacts. An account is *due* while a change to its groups has
-//! not been applied to its rooms yet.
+//! The members of a shared group are automatically each other's contacts. Writing a group does not update its members' rooms. It
+//! only raises a counter, `changed`, for each affected account. The server applies the changes later, and records with
+//! `group_progress_put` up to which value of the counter it has done so. Until it has caught up, the account is *due*.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -14,6 +15,8 @@ use super::*;
 
 const HOST: &str = "example.org";
 
+/// Creates or replaces a group, and returns it as `group_list` should. The storage ignores `pending` on writing; on reading it is
+/// the number of due members. The directory entry and the room are arbitrary values.
 pub async fn put(s: &Arc<dyn Storage>, name: &str, members: &[&str]) -> SharedGroup {
     let group = SharedGroup {
         name: name.into(),
@@ -28,6 +31,7 @@ pub async fn put(s: &Arc<dyn Storage>, name: &str, members: &[&str]) -> SharedGr
     group
 }
 
+/// An entry for the user search. Terms are looked for in `words`, and a result shows `card`.
 pub fn entry(words: &str) -> SearchEntry {
     SearchEntry {
         card: vec!["Näme".into()],
@@ -35,8 +39,8 @@ pub fn entry(words: &str) -> SearchEntry {
     }
 }
 
-/// `group_progress_put` records the number of the last applied change, with JSON that the storage does not interpret.
-/// `group_list` starts at the given name.
+/// `group_progress_put` also stores JSON about the account's rooms, which the storage does not interpret. `group_list` starts at
+/// the given name, and `group_due` after the given account id.
 pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench) {
     let s = &bench.storage;
     let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
@@ -47,6 +51,8 @@ pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench
     );
     assert_eq!(s.group_list(HOST, "B", 1).await.unwrap(), [empty]);
     assert_eq!(s.group_memberships(bob).await.unwrap()[0].name, first.name);
+    // alice is removed from the group while the first change is being applied to her, so she stays due. "nobody" has no account,
+    // and is left out.
     let read = s.group_progress(alice).await.unwrap().unwrap();
     put(s, "A", &["bob", "nobody"]).await;
     s.group_progress_put(alice, read.changed, "[1]")
@@ -54,12 +60,14 @@ pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench
         .unwrap();
     let due = s.group_due(AccountId(0), 1).await.unwrap();
     assert_eq!(due, [(alice, "alice@example.org".to_owned())]);
+    // Once the second change is applied too, the first due account is bob.
     let read = s.group_progress(alice).await.unwrap().unwrap();
     assert_eq!(read.rooms, "[1]");
     s.group_progress_put(alice, read.changed, "[]")
         .await
         .unwrap();
     assert_eq!(s.group_due(AccountId(0), 1).await.unwrap()[0].0, bob);
+    // A group is reported when a member's account is removed. A new account with the same name is not a member.
     assert!(s.groups_with_removed(9).await.unwrap().is_empty());
     s.account_remove(bob, &[]).await.unwrap();
     let removed = s.groups_with_removed(9).await.unwrap();
@@ -72,9 +80,12 @@ pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench
     );
 }
 
+/// `roster_write` takes the version that the roster must have, the items to put and the JIDs to remove. It gives them consecutive
+/// versions in that order, and returns the first.
 pub async fn a_batch_gives_each_roster_change_its_version(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
+    // This records what shared groups have changed in a roster item. Here it only has to be read back unchanged.
     let shared = SharedContact {
         groups: vec!["A".into()],
         own_groups: Vec::new(),
@@ -118,6 +129,7 @@ pub async fn a_search_finds_the_listed_and_fellow_members(bench: &mut Bench) {
     let alice = account(s, "alice").await;
     for (name, is_listed) in [("bob", None), ("carol", Some(true)), ("dora", Some(false))] {
         let id = account(s, name).await;
+        // The last argument is whether the user agrees to be listed. `None` keeps that setting, which is false at first.
         s.search_put(id, &entry(""), is_listed).await.unwrap();
         s.search_put(id, &entry(&format!(" 0{name} 1ö")), None)
             .await
@@ -129,6 +141,8 @@ pub async fn a_search_finds_the_listed_and_fellow_members(bench: &mut Bench) {
     }
     put(s, "A", &["alice", "bob"]).await;
     put(s, "B", &["bob", "dora"]).await;
+    // Each case has the terms that must all match, separated by commas, a limit, and the accounts found. dora is never found,
+    // because she shares a group only with bob. `%` must not act as a wildcard.
     for (terms, limit, names) in [
         ("", 9, "bob carol"),
         (" 1ö", 1, "bob"),
@@ -144,6 +158,8 @@ pub async fn a_search_finds_the_listed_and_fellow_members(bench: &mut Bench) {
     }
 }
 
+/// `group_edit` creates a group, or writes only the differences between an old and a new version of it. The references to the
+/// renamed group are in an invitation, and in the `shown_to` of another group, which lists the groups that see it.
 pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -155,6 +171,7 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
         ..SharedGroup::default()
     };
     s.group_edit(HOST, None, &teachers).await.unwrap();
+    // This invitation can be used twice, and its new accounts join 5a. Only one without an inviter can have extra uses.
     let mut link = invitations::invitation("link", alice);
     link.inviter = None;
     link.terms = InvitationTerms {
@@ -165,21 +182,24 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
     s.invitation_add(&link, 9).await.unwrap();
     assert_eq!(s.invitation_get("link").await.unwrap(), Some(link));
     assert!(invitations::register(s, "link", "bob").await.unwrap());
+    // The edit renames the group and removes alice. bob stays, because he joined after `before` was read.
     let after = SharedGroup {
         name: "6a".into(),
         members: Vec::new(),
         ..before.clone()
     };
     s.group_edit(HOST, Some(&before), &after).await.unwrap();
+    // carol joins the group under its new name, and uses the invitation up. She and bob are due.
     assert!(invitations::register(s, "link", "carol").await.unwrap());
     assert!(!invitations::register(s, "link", "dora").await.unwrap());
     let all = s.group_list(HOST, "", 9).await.unwrap();
     assert_eq!(all[0].members, ["bob", "carol"]);
     assert_eq!((&all[0].room, all[0].pending), (&before.room, 2));
     assert!(all[1].everybody && all[1].shown_to == ["6a"]);
-    // `group_people` returns the members of groups, and the host's first accounts up to the given number.
+    // `group_people` returns the members of groups, and the host's first accounts up to the given number, which adds alice.
     assert_eq!(s.group_people(HOST, 0).await.unwrap().len(), 2);
     assert_eq!(s.group_people(HOST, 9).await.unwrap().len(), 3);
+    // Removing 6a also removes the reference to it in Teachers, which is now the first group.
     s.group_put(HOST, "6a", None).await.unwrap();
     assert!(
         s.group_list(HOST, "", 9).await.unwrap()[0]
@@ -188,12 +208,15 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
     );
 }
 
-/// The contact policy in effect, and whether it is inherited from a group or the host. `Exempt` lifts the host's default.
+/// The contact policy in effect, and whether it is inherited from a group or the host.
 async fn policy(s: &Arc<dyn Storage>, id: AccountId) -> (ContactPolicy, bool) {
     let status = s.account_by_id(id).await.unwrap().unwrap().status;
     (status.contact_policy, status.inherits_policy)
 }
 
+/// A contact policy limits whom an account may talk to: `Host` to its own host, and `Server` to all hosts of this server.
+/// `Exempt` allows everyone despite a default, whereas `Everyone` means that no policy is set. An account's own policy comes
+/// first, then the strictest of its groups, and then that of its host.
 pub async fn the_strictest_default_policy_applies(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
