@@ -132,6 +132,7 @@ fn is_url(text: &str, schemes: [&str; 2]) -> bool {
     schemes.contains(&url.scheme_str().unwrap_or_default())
         && !host.is_empty()
         && !authority.contains('@')
+        // If anything follows the host, it must be a valid port number.
         && (url.port_u16().is_some() || authority == host)
 }
 
@@ -143,7 +144,8 @@ fn is_secure_url(text: &str) -> bool {
     is_url(text, ["http", "https"]) && (text.starts_with("https://") || is_local)
 }
 
-/// Checks the subsection of the source's kind, and the source's ranges. The other subsections are not in use.
+/// Checks the subsection for the source's kind, and that the numeric options in it and in `source` itself are within their
+/// ranges. The other subsections are not in use, and are skipped. `at` is the host's index in `hosts`.
 fn validate_kind<P: Fn(&str) -> String>(
     at: usize,
     source: &SourceSettings,
@@ -175,7 +177,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     for (i, host) in config.hosts.iter().enumerate() {
         let (source, key) = (&host.source, |name| format!("hosts.{i}.source.{name}"));
         if source.kind.is_none() {
-            // Otherwise a forgotten line would leave the local passwords in force.
+            // An operator who has configured a source but forgotten `kind` would not notice that the local passwords still apply.
             if *source != SourceSettings::default() {
                 let what = "must be set if other options of the section are";
                 found.add(&key("kind"), "", what);
@@ -192,6 +194,10 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
                 found.add(&format!("hosts.{i}.{option}"), true, what);
             }
         }
+        // Most sources can only check a password in clear text, which needs the PLAIN mechanism. SCRAM can replace it if every
+        // password has SCRAM keys. An SQL table may store them. An OpenID Connect provider checks no passwords, so all passwords
+        // on such a host are stored on this server, with their keys. A JWT host needs neither mechanism, because clients can send
+        // their token with OAUTHBEARER.
         let has_keys = source.kind == Some(SourceKind::Oidc)
             || (source.kind == Some(SourceKind::Sql) && source.sql.scram.is_some());
         let needs_plain = source.kind != Some(SourceKind::Jwt)

@@ -1,4 +1,10 @@
-//! Opens the database at startup, and waits for it while it is unavailable. A single server also claims it for itself.
+//! Opens the database at startup, and waits for it while it is unavailable.
+//!
+//! A single server calls `open`. That also *claims* the database: it takes the archive writer's lock, and fails if another server
+//! does not release it. A cluster member first calls `members` to find the other members, and then `open_for` with its *run*, the
+//! number that identifies its process in the cluster.
+//!
+//! `Lifecycle::begin` records the current step of the startup, so that an operator can see what the server is waiting for.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +20,8 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The most distinct errors that are logged while waiting. The first is often a timeout, and a later one its cause.
 const REASONS_MAX: usize = 8;
 
-/// The database settings. `run` identifies a cluster member's process. A rejected password is reread from the configuration.
+/// The database settings. `run` identifies a cluster member's process. If PostgreSQL rejects the credentials, they may have been
+/// rotated, so the settings have callbacks that read the password or the URL from the configuration again.
 fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     let config = reloader.current();
     let mut settings = match run {
@@ -29,14 +36,16 @@ fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     }
     if let Config::Postgres(postgres) = &mut settings {
         let reloader = reloader.clone();
+        // The server records on disk which PostgreSQL server is the primary, so that it refuses a former primary even after a
+        // restart. Commands only read that record, because they may run as another user.
         postgres.records_primaries = true;
         postgres.reread_url = Some(Arc::new(move |url: &str| reloader.database_url(url)));
     }
     settings
 }
 
-/// Opens and claims the database, without a timeout, because a migration can take long. Returns `None` if the server is told to
-/// stop meanwhile.
+/// Opens and claims the database. A migration can take long, so there is no timeout, and systemd's start timeout is extended for
+/// as long as it takes. Returns `None` if the server is told to stop meanwhile.
 pub(crate) async fn open(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,

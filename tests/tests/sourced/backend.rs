@@ -1,4 +1,9 @@
-//! A product's web service as the source: which accounts are polled, and what its backend can do before their first login.
+//! A product's web service as the account source: which accounts are polled, and what the product's backend can do with an
+//! account before its first login.
+//!
+//! The server periodically asks the service whether its users still exist, and disables the accounts of those who do not. One
+//! pass through the accounts is a *round*. A service may have millions of users, so a round covers only the *active* accounts:
+//! those with a session or a push registration. Any other account is checked when it next logs in.
 
 use std::sync::Arc;
 
@@ -10,10 +15,11 @@ use serde_json::json;
 use super::{ended, is_disabled, online, token_login, until, with_token};
 use crate::commands::{refused, run};
 
-/// It accepts every password, and knows everybody who is not `gone`.
+/// A fake web service. It accepts every password, and knows everybody who is not `gone`.
 #[derive(Default)]
 struct Service {
     gone: Vec<&'static str>,
+    /// The user name in the query string of each request so far.
     lookups: Vec<String>,
 }
 
@@ -22,6 +28,7 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
     let service = Arc::new(Mutex::new(Service::default()));
     let shared = service.clone();
     let router = axum::Router::new().fallback(move |uri: axum::http::Uri| {
+        // The user name is the value of the first query parameter.
         let user = uri
             .query()
             .and_then(|query| query.split(['=', '&']).nth(1))
@@ -35,6 +42,7 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
     let url = format!("http://{}/", listener.local_addr()?);
     tokio::spawn(async move { axum::serve(listener, router).await });
+    // The component only provides an address for the push registration. Nothing connects as it.
     let config = format!(
         "components = [{{ name = 'push.localhost', secret = 'unused-secret-of-the-app-server' }}]\n[federation]\n\
          [[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'http'\nrecheck_seconds = 1\ntimeout_ms = 20000\n\
@@ -43,6 +51,11 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
     Ok((service, config))
 }
 
+/// `a`, `b` and `c` are the members of a cluster, or the same server three times.
+///
+/// The user "stays" remains online, and is looked up in every round. `rounds_pass` waits for three more of those lookups, which
+/// ensures that a whole round has begun and ended. The three `leavers` are active because they are online, and "asleep" because
+/// of a push registration. "idle" and "anna" are not active.
 async fn scenario(service: &Mutex<Service>, [a, b, c]: [&Server; 3]) -> Result<()> {
     let lookups = |name: &str| {
         service
@@ -56,6 +69,7 @@ async fn scenario(service: &Mutex<Service>, [a, b, c]: [&Server; 3]) -> Result<(
         let goal = lookups("stays") + 3;
         until("rounds pass", async || Ok(lookups("stays") >= goal)).await
     };
+    // The backend can write to somebody who has never logged in, but only if the service knows the user.
     service.lock().gone = vec!["nobody"];
     refused(
         a,
@@ -82,6 +96,7 @@ async fn scenario(service: &Mutex<Service>, [a, b, c]: [&Server; 3]) -> Result<(
         .await?;
     ensure!(enabled.attr("type") == Some("result"), "{enabled}");
     phone.close().await?;
+    // "anna" gets a login token (XEP-0484), and then loses her session.
     let (_anna, token) = with_token(c).await?;
     run(c, "session kick anna@localhost", "").await?;
     let mut leavers = [
@@ -91,6 +106,8 @@ async fn scenario(service: &Mutex<Service>, [a, b, c]: [&Server; 3]) -> Result<(
     ];
     rounds_pass().await?;
 
+    // All active users but "stays" leave the service, so their sessions are closed and their accounts disabled. "anna" leaves
+    // too, but the server does not notice, because it polls neither her nor "idle".
     let before = lookups("idle") + lookups("anna");
     service.lock().gone = vec!["anna", "asleep", "bert", "carl", "dora"];
     for leaver in &mut leavers {
@@ -99,6 +116,8 @@ async fn scenario(service: &Mutex<Service>, [a, b, c]: [&Server; 3]) -> Result<(
     rounds_pass().await?;
     ensure!(is_disabled(a, "asleep").await?);
     assert_eq!(lookups("idle") + lookups("anna"), before);
+    // Her login is checked, and refused. A single lookup does not prove that the service works, so her account is only suspended
+    // and keeps its token. The token therefore works again once the service knows her.
     assert_eq!(token_login(a, &token).await?, "failure");
     service.lock().gone.clear();
     assert_eq!(token_login(b, &token).await?, "success");

@@ -1,7 +1,15 @@
 //! Invalid input from an authenticated peer.
 //!
 //! Member A is under test, B is a healthy peer, and C sends raw frames: `[body length 4][channel 2][body]`, little-endian.
-//! Channel 0 carries control messages such as the opening *hello*, 1 requests, 2 replies, and 16 and up the named channels.
+//! Channel 0 carries control messages, 1 requests, 2 replies, and 16 and up the application's named channels. `begin` starts a
+//! frame with a channel and, for a request or reply, the number that pairs them. `close` fills in the length.
+//!
+//! The first frame on a connection is the *hello*. It has the sender's member id and address, and a *nonce* that identifies the
+//! sender's process: 10 for A, 20 for B and 30 for C. It also gives the connection's *class*. A `Raft` connection carries the
+//! requests of the consensus protocol, and a `Calls` connection carries other requests and named channels.
+//!
+//! The simulated transport tells A which member has really connected, as a certificate would. A lists a member in `peers` while
+//! it has a connection with an accepted hello. Its fake server records the requests that reach it in `served`.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -13,7 +21,7 @@ use crate::random::Random;
 use crate::transport::Stream;
 use crate::transport::sim::SimTransport;
 
-/// A normal member, and a raw transport for a misbehaving peer.
+/// Starts member A, and returns it with the raw transport through which a test connects as C.
 fn hostile(seed: u64) -> (Network, Node, Arc<SimTransport>) {
     let network = network(seed);
     let a = Node::start(&network, A, 10, "a:1");
@@ -80,7 +88,7 @@ async fn garbage_ends_its_connection_alone() {
         }
         let mut garbage = vec![0; 8 << 10];
         random.fill(&mut garbage);
-        // Use a valid length, so that the body is parsed too.
+        // Use a valid length, so that the body is parsed too. The channel is 0 to 4, of which 3 and 4 do not exist.
         garbage[..6].copy_from_slice(&[100, 0, 0, 0, (seed % 5) as u8, 0]);
         let _ = stream.write_all(&garbage).await;
         let (data, ended) = read_rest(&mut stream, 6 * SECOND).await;
@@ -94,6 +102,8 @@ async fn garbage_ends_its_connection_alone() {
 #[tokio::test(start_paused = true)]
 async fn giant_frames_are_not_waited_for() {
     let (_network, a, c) = hostile(1);
+    // Only frame headers are sent. They announce bodies of 4 KiB and 1 MiB, which together with the header exceed the limits for
+    // a hello and for any other frame. A must close the connection at once, instead of waiting for the body.
     let mut without_hello = dial(&c).await;
     without_hello
         .write_all(&[0, 0x10, 0, 0, 0, 0])
@@ -121,7 +131,8 @@ async fn the_hello_of_another_is_refused() {
     let b = Node::start(&network, B, 20, "b:1");
     a.set_addresses(&[(B, "b:1")]);
     assert_eq!(a.send_ping(B, SECOND).await, pong());
-    // Replay B's hello, and then use another nonce, which would get B refused as a duplicate if it were believed.
+    // C claims to be B. It first replays B's hello. It then uses another nonce, which would look like a second process of B and
+    // get B refused as a duplicate, if A trusted it.
     for nonce in [20, 99] {
         let mut stream = dial(&c).await;
         let replay = hello_frame(ConnectionClass::Raft, hello(B, nonce, "b:1"));
@@ -154,6 +165,7 @@ async fn floods_are_bounded_for_a_member_and_in_all() {
         pong(),
         "another member is let in"
     );
+    // After the five seconds allowed for a hello, the other 16 are closed too, and C can connect again.
     sleep(6 * SECOND).await;
     let _late = greeted(&c, ConnectionClass::Raft).await;
     sleep(SECOND).await;
@@ -170,9 +182,12 @@ async fn a_misplaced_frame_closes_the_connection() {
     let mut reply = encoding::encode_reply(&Reply::Unfit, begin(2, Some(1))).expect("it fits");
     close(&mut reply);
     let misplaced = [
+        // This request belongs on a `Calls` connection.
         request(&Request::ReadIndex),
+        // A has sent neither a request for this reply, nor a ping with the number of this pong.
         reply,
         Control::Pong(1000).frame(),
+        // A hello may be repeated, but not with another nonce or class.
         hello_frame(ConnectionClass::Raft, hello(C, 31, "c:1")),
         hello_frame(ConnectionClass::Calls, hello(C, 30, "c:1")),
     ];
@@ -188,6 +203,8 @@ async fn a_misplaced_frame_closes_the_connection() {
 #[tokio::test(start_paused = true)]
 async fn a_frame_for_an_unopened_channel_closes_the_connection() {
     let (_network, a, c) = hostile(1);
+    // Both sides must open a named channel before it carries data. `open(16, "x")` is C's half: it announces that C sends the
+    // channel "x" under the number 16. On the first connection, A's half is missing.
     let mut frame = begin(16, None);
     frame.push(7);
     close(&mut frame);
@@ -200,6 +217,7 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
         read_rest(&mut stream, SECOND).await.1,
         "A has not opened the channel"
     );
+    // A peer may open at most 64 channels.
     let mut stream = greeted(&c, ConnectionClass::Calls).await;
     for number in 0..65 {
         let open = open(16 + number, &format!("channel-{number}"));
@@ -209,6 +227,8 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
         read_rest(&mut stream, SECOND).await.1,
         "65 channels exceed the limit"
     );
+    // Once A has opened the channel too, the same frame is delivered. The incarnation is the number of A's process, and its value
+    // does not matter here.
     let mut stream = greeted(&c, ConnectionClass::Calls).await;
     sleep(SECOND / 4).await;
     let opened = a.link.channel("x", C, Incarnation(9));
@@ -259,7 +279,7 @@ async fn concurrent_requests_are_limited_in_bytes() {
         }
         Ok::<_, std::io::Error>(())
     };
-    // Each request takes 300 ms to serve.
+    // Each request takes 300 ms to serve, so none finishes within this timeout. A must stop reading, which blocks the sender.
     assert!(timeout(SECOND / 4, sending).await.is_err());
     let served = a.serve.served.lock().len();
     // Reading pauses at 16 MiB, which is about 34 of these requests.

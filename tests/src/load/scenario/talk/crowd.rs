@@ -1,4 +1,13 @@
-//! All people, logged in at one target, and what happens when they talk at some rate.
+//! A *crowd* of simulated people who are logged in at one target, and the measurement of their talk at a given rate.
+//!
+//! The *target* is a server, a cluster, or a bare relay that serves as a baseline. Each person is a task that owns one
+//! connection. A *schedule* decides who writes to whom and when, and sends these instructions, called *cues*, to the people. All
+//! people report to the *tally*, which counts what is missing or duplicated, and to the *meter*, which counts the written
+//! messages that have arrived and records their latencies. A *written message* is one with a body, unlike a receipt or a read
+//! marker.
+//!
+//! In the variant with groups, each `GROUP_SIZE` consecutive people share a room. Some of their phones then *sleep*: they connect
+//! only to fetch a message.
 
 use std::fmt;
 use std::ops::Range;
@@ -40,7 +49,7 @@ pub struct Outcome {
     pub row: Row,
     /// Stanzas that never arrived, or arrived twice.
     pub faults: u64,
-    /// Per written message.
+    /// The operations of an Eider cluster, such as database statements, per written message. Empty for other targets.
     pub counters: Counters,
     /// From the end of the schedule until the last stanza arrived.
     pub tail: Duration,
@@ -60,7 +69,7 @@ impl fmt::Display for Outcome {
 
 pub struct Crowd {
     population: Population,
-    /// For each person.
+    /// The channel to each person, in the order of their account numbers.
     cues: Vec<UnboundedSender<Cue>>,
     pub tally: Arc<Tally>,
     pub meter: Arc<Meter>,
@@ -80,10 +89,11 @@ impl Crowd {
         }
     }
 
-    /// Logs everybody in, each at a random member, as behind a load balancer.
+    /// Logs everybody in, group by group. Each connects to a random cluster member, as behind a load balancer.
     pub async fn log_in(target: Target, options: &TalkOptions) -> Result<Self> {
         let population = Population {
             people: options.people,
+            // Everybody has five contacts. The target was started with these rosters.
             rosters: Rosters::Five,
             has_groups: options.talk_groups,
         };
@@ -102,6 +112,7 @@ impl Crowd {
                 connections = form_group(population, first, &members[0], connections).await?;
             }
             for (phone, mut connection) in phones.into_iter().zip(connections) {
+                // `receivers` includes the push app server. It is only started for Eider.
                 if population.sleeps(phone.account) && crowd.target.receivers.is_some() {
                     connection.ask(&enable_push()).await?;
                 }
@@ -111,8 +122,8 @@ impl Crowd {
         Ok(crowd)
     }
 
-    /// Connects pairs through a bare relay. Each answers the other's requests for acknowledgement, so the relay reads and writes
-    /// as often as a server.
+    /// Connects the people in pairs through a bare relay, which only copies bytes. Each person's only contact is the other one of
+    /// the pair. Each answers the other's requests for acknowledgement, so the relay reads and writes as often as a server.
     pub async fn relayed(site: &Site, people: u32) -> Result<Self> {
         let population = Population {
             people,
@@ -153,7 +164,8 @@ impl Crowd {
         }
     }
 
-    /// Talks for a warm-up and a measured window, and then waits until everything has arrived.
+    /// Talks at `rate` messages per second for a warm-up and a measured window, and then waits until everything has arrived. The
+    /// figures are filled into `row`, a line of the report.
     pub async fn talk(
         &mut self,
         rate: u32,
@@ -176,11 +188,13 @@ impl Crowd {
             counts.disconnects == 0,
             "a connection or a session was lost"
         );
+        // Turn each counter into its increase since the warm-up, per written message.
         let written = (self.meter.operations() - written_before) as f64;
         let mut counters = self.target.counters()?;
         for ((_, count), (_, before)) in counters.iter_mut().zip(counters_before) {
             *count = (*count - before) / written;
         }
+        // The row's note gives the numbers of hook events and push notifications, and the first error that a server has returned.
         let calls = calls_before.zip(self.target.calls());
         let calls = calls.map(|(before, after)| after.describe_since(&before));
         let notes: Vec<_> = calls.into_iter().chain(counts.error).collect();
@@ -192,7 +206,8 @@ impl Crowd {
         })
     }
 
-    /// Waits until nothing arrives any more, so that a backlog cannot affect the next measurement.
+    /// Waits until nothing arrives any more, so that a backlog cannot affect the next measurement. `ended` is when the schedule
+    /// stopped.
     pub async fn settle(&self, ended: Instant) -> Counts {
         loop {
             let counts = self.tally.counts();

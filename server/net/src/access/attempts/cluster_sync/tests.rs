@@ -1,14 +1,22 @@
 //! Tests of members that exchange their failed logins, one rule per test.
 //!
-//! `LIMITS` allows 3 failures per account and 5 per address within 300 seconds. At a limit, an attempt must wait until the oldest
-//! failure expires. An address from which an account has logged in is *known*, and has a separate count for that account.
+//! Each member counts failed logins by account and by address. It sends the result of each attempt to the others as a *report*,
+//! one line of JSON that starts with the result's age in milliseconds. `take_new_reports` returns a member's own results since
+//! the last call, and `all` returns everything that it remembers. The tests pass these texts on by hand, with `receive`.
+//!
+//! `LIMITS` allows 3 failures per account and 5 per address within a *window* of 300 seconds. At a limit, an attempt must wait
+//! until the oldest failure expires. An address from which an account has logged in is *known*, and has a separate count for that
+//! account, so that guessing from other addresses cannot lock the user out.
+//!
+//! A *mark* is a hash that identifies a wrong password. If the same password is tried again, it does not count as another
+//! failure. A report has the number of these repetitions in `again`.
 
 use std::sync::Arc;
 
 use super::super::tests::{IP_A, IP_B, LIMITS};
 use super::*;
 
-/// Two cluster members, both of which queue their results for sharing.
+/// Two cluster members. A member collects reports only after its first call of `take_new_reports`, so that call is made here.
 fn two_members(now: Instant) -> [Arc<Attempts>; 2] {
     let members = [(), ()].map(|()| Arc::new(Attempts::default()));
     members
@@ -73,6 +81,7 @@ fn unknown_lines_and_fields_are_ignored() {
     for line in [
         "",
         "x",
+        // An unknown kind of result, and an impossible age.
         r#"[1,{"account":"a@x","address":"192.0.2.1","known":false,"what":"locked"}]"#,
         r#"[18446744073709551615,{"account":"a@x","address":"192.0.2.1","known":false,"what":"logged-in"}]"#,
     ] {
@@ -99,10 +108,12 @@ fn a_limit_applies_and_expires_on_all_members() {
         receive(&member_b, &reports, later);
         receive(&member_b, &member_a.all(later), later + seconds(1));
     }
+    // The account is at its limit until its first failure, now 10 seconds old, expires. The address has only 3 of 5 failures.
     for member in [&member_a, &member_b] {
         assert_eq!(wait_time(member, "a@x", IP_B, later), seconds(290));
         assert_eq!(wait_time(member, "b@x", IP_A, later), Duration::ZERO);
     }
+    // Two more failures bring the address to its limit. B reports only those two, and not the three that it has received.
     for _ in 0..2 {
         fail(&member_b, "b@x", IP_A, later);
     }
@@ -135,6 +146,7 @@ fn many_tries_at_once_end_with_their_window() {
     }
     let later = start + seconds(1);
     receive(&member_b, &member_a.take_new_reports(later), later);
+    // B keeps the newest three of the six failures. The oldest of those is 0.9 seconds old.
     let wait = wait_time(&member_b, "a@x", IP_A, later);
     assert!(wait > seconds(299) && wait < seconds(300), "{wait:?}");
 }
@@ -151,6 +163,8 @@ fn a_login_forgives_and_makes_an_address_known_at_all_members() {
         now + seconds(1),
     );
     let later = now + seconds(2);
+    // The login at B clears both failures at A too, and makes `IP_A` known. It then takes three new failures to reach the limit,
+    // and the wait applies only to addresses that are not known.
     begin(&member_b, "a@x", IP_A, later).succeeded(later);
     receive(&member_a, &member_b.take_new_reports(later), later);
     for second in 3..6 {
@@ -174,8 +188,9 @@ fn a_login_forgives_and_makes_an_address_known_at_all_members() {
 fn a_repeated_password_counts_once_on_all_members() {
     let now = Instant::now();
     let [member_a, member_b] = two_members(now);
-    // A mark identifies a wrong password. The first failure below has none, as with SCRAM, and is retracted when the same
-    // password fails with its mark, as with PLAIN. The first repetition is not delayed, and the second by one second.
+    // A client tries one wrong password with SCRAM and then with PLAIN, which is one `round`. SCRAM does not reveal the password,
+    // so that failure is recorded without the password's mark. It is retracted when the same password fails with PLAIN, and B
+    // must retract it too.
     let mark = member_a.mark(b"salt", &"old");
     assert_eq!(mark, member_b.mark(b"salt", &"old"));
     let mut round = begin(&member_a, "a@x", IP_A, now);
@@ -185,11 +200,13 @@ fn a_repeated_password_counts_once_on_all_members() {
     let later = now + seconds(1);
     round.failed(Some(mark), later).expect("counted");
     receive(&member_b, &member_a.take_new_reports(later), later);
+    // The members share the count of repetitions. The first, at B, is not delayed. The second, at A, is delayed by one second.
     let pause = begin(&member_b, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(Duration::ZERO));
     receive(&member_a, &member_b.take_new_reports(later), later);
     let pause = begin(&member_a, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(seconds(1)), "for the second time");
+    // All this has counted as one failure on each member, so it takes exactly two more to reach the limit.
     for member in [&member_a, &member_b] {
         for second in 2..4 {
             assert_eq!(wait_time(member, "a@x", IP_A, later), Duration::ZERO);
@@ -204,6 +221,7 @@ fn a_flood_does_not_fill_memory() {
     let now = Instant::now();
     let [member_a, member_b] = two_members(now);
     for number in 0..MAX_ENTRIES as u128 + 10 {
+        // IPv6 addresses are counted by their /64 network, so the number goes into the upper half.
         let from = IpAddr::from((number << 64).to_be_bytes());
         fail(&member_a, &format!("{number}@x"), from, now);
     }
