@@ -1,8 +1,12 @@
-//! Runs a member repeatedly until a seeded power cut, while writers update their own keys and
-//! record the acknowledgements.
+//! Runs a member on a simulated disk, cuts the power at a random disk operation, and starts the member again, several times.
+//! Meanwhile, writers update their own keys and record what was acknowledged. After each start, the store must have every
+//! acknowledged write, and no half of a batch. A seed determines all random choices.
 //!
-//! A *revision* numbers each change of the store. A process's tasks run behind its *gate*, through which the test pauses or
-//! kills them.
+//! A *revision* numbers each change of the store. Every read also returns the store's current revision, so the checks read the
+//! unused empty key to get it. That revision must never decrease, even across a restart.
+//!
+//! A process's tasks run behind its *gate*, through which the test kills them. After a start, the process *registers* with the
+//! cluster, which `ready` waits for. It can answer local reads even before that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,22 +27,28 @@ const POWER_CUTS: u64 = 4;
 /// The writers' records. Each writer puts increasing numbers under both of its keys in one batch.
 #[derive(Default)]
 pub struct WriteHistory {
+    /// The last number that each writer has sent. It may be stored even if it was not acknowledged.
     attempted: [u64; WRITERS],
+    /// The last number that the store has acknowledged to each writer.
     acknowledged: [u64; WRITERS],
     /// The highest revision that was acknowledged or read locally.
     highest_revision: Revision,
-    /// A hash of all events, in order.
+    /// A hash of all events, in order. `determinism.rs` compares it between runs with the same seed.
     pub trace: blake3::Hasher,
+    /// The number of acknowledged batches.
     pub writes: u64,
+    /// The number of runs at whose end the member had a snapshot.
     pub snapshots: u64,
 }
 
+/// Everything that outlives a restart of the member.
 pub struct World {
     pub disk: SimDisk,
     random: Seeded,
     pub history: Arc<Mutex<WriteHistory>>,
 }
 
+/// Settings that make snapshots and purges of the log frequent, so that power cuts interrupt them too.
 fn settings() -> Settings {
     let mut settings = small_settings();
     settings.snapshot_log_bytes = 4 << 10;
@@ -51,7 +61,7 @@ fn key(writer: usize, half: &str) -> Vec<u8> {
     format!("writer/{writer}/{half}").into_bytes()
 }
 
-/// Checks that a power cut explains the failed start.
+/// Checks that a power cut during the start explains its failure. Any other error counts as lost data.
 fn check_caused_by_power_cut(error: &OpenError) -> Result<(), String> {
     match error {
         OpenError::Io { .. }
@@ -70,6 +80,7 @@ fn read_number(store: &Store, key: &[u8]) -> u64 {
     })
 }
 
+/// Writes one batch after another, until the store fails or is gone.
 async fn write(store: Store, history: Arc<Mutex<WriteHistory>>, writer: usize) {
     loop {
         let number = {
@@ -126,8 +137,11 @@ impl World {
     pub async fn run_with_power_cuts(&self, seed: u64) -> Result<(), String> {
         for round in 0..POWER_CUTS {
             let at = self.disk.operations() + self.random.below(600);
+            // This only makes that operation and all later ones fail. No data is lost yet.
             self.disk.fail_at(at, Fault::PowerCut);
             self.run_once(seed * 1000 + round).await?;
+            // The run may have ended before it reached that operation. In either case, `power_cut` now discards a random part of
+            // the unsynced changes, and `kill` invalidates the open files and turns the power on again.
             self.disk.cancel_faults();
             self.disk.power_cut();
             self.disk.kill();
@@ -135,6 +149,7 @@ impl World {
         self.run_once(seed * 1000 + POWER_CUTS).await
     }
 
+    /// Starts the member, checks its data, and writes until the store fails, for at most 1.5 s of simulated time.
     async fn run_once(&self, seed: u64) -> Result<(), String> {
         let opened = Member::open(&self.disk, settings(), seed).await;
         let mut member = match opened {
@@ -154,7 +169,7 @@ impl World {
         let _ = tokio::time::timeout(Duration::from_millis(1500), member.fatal.wait()).await;
         let status = member.store.status();
         member.gate.kill();
-        // The store's own tasks are gone and have dropped what the writers wait for.
+        // Let the writers end. The store's tasks are gone, so their pending batches fail, at the latest at their deadline.
         tokio::time::sleep(Duration::from_secs(20)).await;
         let mut history = self.history.lock();
         if let Ok(status) = status {
@@ -165,8 +180,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that the first local read after a start, before the process is registered, does not go
-    /// back in time.
+    /// Checks that the first successful read after a start, which need not wait for the registration, has no older revision than
+    /// was seen before the restart. The store must answer `NotReady` until it has caught up that far.
     async fn check_first_read(&self, store: &Store) -> Result<(), String> {
         let highest_revision = self.history.lock().highest_revision;
         loop {

@@ -18,7 +18,8 @@ use super::core::Core;
 use super::{Setup, extensions};
 
 impl Setup {
-    /// The HTTP routes of the web listeners.
+    /// The HTTP routes of the web listeners: the web client, ACME challenges, the invitation and account pages, host-meta,
+    /// WebSocket and BOSH. The routes for uploads are added if there is a store for `files`.
     pub(crate) fn pages(
         &self,
         streams: &Arc<StreamParts>,
@@ -54,6 +55,8 @@ impl Setup {
         open: Arc<dyn BeforeLogin>,
     ) -> StreamParts {
         let storage = core.parts.storage.clone();
+        // The accounts from external sources need `grants`, the store for refresh tokens from OpenID Connect providers. They were
+        // built before the login keys were known, so it is added now. `set` fails only if it is there already.
         let accounts = core.extensions.sourced.clone();
         let _ = accounts.grants.set(keys.grants(&storage));
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
@@ -61,6 +64,7 @@ impl Setup {
             Arc::new(Admission::default()),
             PasswordWorkers::new(workers),
         );
+        // Each scrape of the metrics reports the use of the connection limits, and the queue of password checks.
         let (counted, queued, config) =
             (admission.clone(), passwords.clone(), self.reloader.watch());
         self.metrics.on_scrape(move |metrics| {
@@ -79,6 +83,7 @@ impl Setup {
             metrics: self.metrics.clone(),
             passwords,
             keys,
+            // The SCRAM keys that some accounts of each host lack. The mechanisms that need them are not offered.
             withheld: self.withheld.clone(),
             random: Arc::new(SystemRandom::new()),
             features: self.host_features(),
@@ -88,7 +93,9 @@ impl Setup {
                 open,
                 metrics: self.metrics.clone(),
             })),
+            // `None` means that writing to clients is always allowed. A cluster member replaces it with a check of its lease.
             may_write: None,
+            // When a graceful shutdown begins, this closes the streams that are still negotiating.
             stop: self.lifecycle.soft_stop().clone(),
         }
     }

@@ -1,10 +1,15 @@
 //! Tests the ordering and flow control of channels, and the dropping of frames from dead runs (member processes).
 //!
-//! A channel is a named stream of frames between two members. `near` is its end on member A, and `far` its end on B. Each frame
-//! has a six-byte header, which counts towards the reader's credit.
+//! A channel is a named stream of frames between two members. `near` is its end on member A, and `far` its end on B. A sender may
+//! send only as many bytes as the reader has granted it, which is its *credit*. Opening a channel grants the peer `CHANNEL_BYTES`
+//! (4 MiB), and the reader returns credit whenever it has read a quarter of that. Each frame has a six-byte header, which uses
+//! credit too.
 //!
-//! Two members normally have two connections (`streams`). A *traffic* channel gets a third, if both sides offer it by opening the
-//! channel with `traffic_channel`. `runs_over` sets each peer's oldest valid run, so that all earlier ones count as dead.
+//! Two members normally have two connections, which `network.streams` counts. A *traffic* channel gets a third, if both sides
+//! offer it by opening the channel with `traffic_channel`.
+//!
+//! An `Incarnation` is the number of a run, and increases with each restart. `runs_over` sets each peer's oldest valid run, so
+//! that all earlier ones count as dead.
 
 use super::*;
 use crate::limits::CHANNEL_BYTES;
@@ -12,6 +17,7 @@ use crate::limits::CHANNEL_BYTES;
 const RUN_OF_A: Incarnation = Incarnation(100);
 const RUN_OF_B: Incarnation = Incarnation(200);
 
+/// Opens one end of a channel to `peer`. `own` is the run of `node` itself.
 async fn open(node: &Node, name: &str, peer: MemberId, own: Incarnation) -> Channel {
     let opening = timeout(3 * SECOND, node.link.channel(name, peer, own));
     opening.await.expect("in time").expect("opened")
@@ -21,6 +27,7 @@ async fn open_both_ends(a: &Node, b: &Node, name: &str) -> (Channel, Channel) {
     tokio::join!(open(a, name, B, RUN_OF_A), open(b, name, A, RUN_OF_B))
 }
 
+/// A frame whose content and length depend on its number, so that a lost or reordered frame is noticed.
 fn numbered(number: u32) -> Vec<u8> {
     let mut frame = number.to_le_bytes().to_vec();
     frame.resize(4 + number as usize % 300, 7);
@@ -101,6 +108,7 @@ async fn a_slow_reader_stops_its_own_channel_alone() {
         assert!(sent.is_ok() && got.is_ok());
     }
     assert_eq!(a.send_ping(B, SECOND).await, pong());
+    // These frames are more than half of the credit, so the reader returns enough of it for the largest frame below.
     for _ in 0..3000 {
         slow_far.receiver.receive().await.expect("it exists");
     }
@@ -108,6 +116,7 @@ async fn a_slow_reader_stops_its_own_channel_alone() {
         .await
         .expect("in time")
         .expect("reading returns credit");
+    // A frame can have 1 MiB, including its header.
     let limit_bytes = (1 << 20) - 6;
     let large = vec![0; limit_bytes + 1];
     assert_eq!(
@@ -151,7 +160,8 @@ async fn a_reset_is_reported_immediately_at_both_ends() {
 async fn another_run_ends_the_channels_of_the_one_before() {
     let (network, a, b) = two_nodes(1);
     let (mut near, _far) = open_both_ends(&a, &b, "stanzas").await;
-    // No reset is sent, so only the new run reveals the restart.
+    // B loses power, so its connections are not reset. Killing its `gate` stops its tasks. A learns of the restart only from the
+    // handshake of the new run, which has another nonce: 21 instead of the 20 that `two_nodes` gave it.
     network.power_off(B);
     b.gate.kill();
     let begin = Instant::now();
@@ -231,21 +241,26 @@ async fn the_peers_channels_do_not_count_towards_the_local_limit() {
     assert_eq!(opened.err(), Some(ChannelError::TooMany));
 }
 
-/// A slow reader's frames arrive one by one between others that are read at once.
+/// A frame that is a slice of the connection's read buffer keeps all of that buffer allocated until it is read. The channel's
+/// `Inbox`, which queues the received frames, can therefore copy frames instead. This checks that copying releases the buffer,
+/// and that copied and uncopied frames stay in order.
 #[tokio::test(start_paused = true)]
 async fn small_frames_do_not_keep_their_read_buffer_allocated() {
     let inbox = super::super::channel::Inbox::default();
     let one_byte_frame = |bytes: u8| {
+        // The header of a one-byte frame on channel 16, which is the first channel number.
         let mut frame = super::super::frame::head(16, 1).to_vec();
         frame.push(bytes);
         frame
     };
+    // Without credit, the inbox would refuse the frames.
     inbox.grant();
     for number in 0..200_u8 {
         let mut read = bytes::BytesMut::with_capacity(64 << 10);
         read.extend_from_slice(&one_byte_frame(number));
         let slice = read.split_to(7).freeze();
         drop(read);
+        // The second argument says whether the inbox copies the frames.
         inbox.put(&slice, true).expect("credit");
         assert!(slice.is_unique(), "the read buffer is still referenced");
         let large: Vec<u8> = one_byte_frame(number).repeat(usize::from(number % 3) * 1_000);
@@ -256,7 +271,8 @@ async fn small_frames_do_not_keep_their_read_buffer_allocated() {
     let all = inbox.read_all();
     let numbers: Vec<_> = all.chunks(7).map(|frame| frame[6]).collect();
     assert!(numbers.is_sorted(), "in order");
-    // Of the 200 numbers, 67 leave a remainder of 1, and 66 a remainder of 2.
+    // Each number has one copied frame. Divided by 3, 67 of the numbers leave a remainder of 1 and have 1,000 more frames, and 66
+    // leave a remainder of 2 and have 2,000 more.
     assert_eq!(numbers.len(), 200 + 67 * 1_000 + 66 * 2_000);
 }
 

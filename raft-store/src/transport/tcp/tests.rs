@@ -1,4 +1,12 @@
-//! Handshakes with forged certificates, which need the CA's key.
+//! Tests which TLS clients the transport accepts as cluster members, including clients with forged certificates.
+//!
+//! Members authenticate with certificates from the cluster's own CA, which the code calls the *authority*. A member's certificate
+//! names it in a URI: `raft-store:member:` followed by its id in 16 hexadecimal digits. The member that *founds* the cluster
+//! creates the CA, and keeps it *sealed*, which means encrypted with the join secret. The tests decrypt the CA, so that they can
+//! sign any certificate.
+//!
+//! The *registry* is the transport's access to the replicated store, from which it reads the sealed CA and the members'
+//! addresses. A client states its `Purpose` through ALPN: `Peer` for normal traffic, and `Renew` to request a new certificate.
 
 use rustls::ClientConfig;
 use tokio::io::AsyncReadExt;
@@ -20,6 +28,7 @@ impl WallClock for FixedClock {
     }
 }
 
+/// A cluster of one member: its listening transport, and the CA with its private key.
 struct Cluster {
     port: TcpTransport,
     signer: Signer,
@@ -41,6 +50,7 @@ async fn cluster() -> Cluster {
         tasks: Tasks::system(),
     };
     let port = TcpTransport::bind(settings, parts).await.expect("a port");
+    // This creates the CA and the member's own certificate. `false` means that no earlier founding is being resumed.
     port.found(false).await.expect("founded");
     let sealed = port.shared.credentials.lock().await.sealed.clone();
     let opened = authority::open(&sealed.expect("sealed"), &[secret]).expect("opened");
@@ -56,6 +66,7 @@ impl Cluster {
     ) -> Setup {
         let key = certificate::new_key().expect("a key");
         let member = MemberId(7);
+        // The handshake presents only the certificate from `make`. This description is not sent, so its dates do not matter.
         let info = certificate::CertificateInfo {
             member,
             key: certificate::public_key(&key),
@@ -101,6 +112,8 @@ impl Cluster {
         let Ok(mut stream) = connected else {
             return false;
         };
+        // In TLS 1.3, the client finishes its handshake before the server has checked its certificate. A refusal therefore shows
+        // only afterwards, as a failed read.
         let mut accepted = std::pin::pin!(self.port.accept());
         tokio::select! {
             biased;
@@ -151,6 +164,7 @@ async fn only_member_certificates_from_the_ca_are_accepted() {
         !cluster.accepts(client_config(&setup)).await,
         "signed by a member"
     );
+    // `foreign` counts the certificates that this cluster has not issued: the three with a wrong URI, and the last two.
     assert_eq!(cluster.port.counters().foreign, 5);
 }
 
@@ -204,7 +218,7 @@ async fn without_a_certificate_or_the_protocol_nobody_is_let_in() {
     );
 }
 
-/// A registry with member addresses and an optional CA, which accepts every key binding.
+/// A registry with member addresses and an optional sealed CA. It lets any member id use any public key (`bind`).
 struct FakeRegistry(Vec<String>, Option<bytes::Bytes>);
 
 impl Registry for FakeRegistry {
@@ -242,6 +256,8 @@ impl Registry for FakeRegistry {
     }
 }
 
+/// All unknown IP addresses share one rate limit for handshakes, which a flood can use up. A member's address is exempt once it
+/// is known, either from an earlier successful handshake or from the registry.
 #[tokio::test]
 async fn a_flood_from_many_addresses_keeps_no_member_out() {
     for known_from in ["nowhere", "the registry", "a handshake"] {
@@ -264,6 +280,7 @@ async fn a_flood_from_many_addresses_keeps_no_member_out() {
         let was_accepted = cluster.accepts(client_config()).await;
         assert_eq!(was_accepted, known_from == "a handshake", "{known_from}");
         if known_from == "the registry" {
+            // A background task reads these addresses, so the client is accepted only after a while. It skips the host name.
             let rows = ["one.raft:7000".to_owned(), "127.0.0.1:7000".to_owned()];
             cluster
                 .port
@@ -275,6 +292,8 @@ async fn a_flood_from_many_addresses_keeps_no_member_out() {
     }
 }
 
+/// At most `JOINERS` certificate requests are processed at once. A connection must not count towards that limit before it has
+/// sent its request, so the last of twice as many connections must still be served.
 #[tokio::test]
 async fn idle_renewal_connections_do_not_block_requests() {
     let cluster = cluster().await;
@@ -300,7 +319,8 @@ async fn idle_renewal_connections_do_not_block_requests() {
     let owner = (MemberId(7), certificate::public_key(&key));
     let last = open.last_mut().expect("there are some");
     let answer = crate::transport::join::ask(last, &request, owner).await;
-    // The request has the wrong key, so this refusal shows that it was processed.
+    // The request names another key than the client's certificate does, which is refused with `Request`. That shows that it was
+    // processed, because a request over the limit gets `NotNow`.
     let refused = Err(crate::transport::join::Refusal::Request);
     let answer = answer.map(|_| ()).map_err(|error| match error {
         crate::transport::join::Error::Refused(why) => why,

@@ -1,7 +1,14 @@
-//! Applies an account's contact policy, and its limits on writing to strangers, to the stanzas that it sends. A *stranger* is
-//! neither a contact nor an earlier correspondent (`core/src/spam.rs`).
+//! Applies an account's contact policy, and its limits on writing to strangers, to the stanzas that it sends.
 //!
-//! This runs once for each stanza, before it is routed. For a trusted account without a policy it is one atomic read.
+//! The *contact policy* limits whom the account can reach at all. A *stranger* is somebody who is not a contact and has not
+//! written to the account. Unless the account is *trusted*, the database counts the strangers that it writes to each day and its
+//! messages to each of them, and stanzas beyond the limits are refused (`core/src/spam.rs`).
+//!
+//! The check runs before a stanza is routed, and has two stages. `is_surely_allowed` uses only cached data and can only allow a
+//! stanza. If it cannot, the future from `restrictions` applies the same rules with the database, and counts the stanza.
+//!
+//! Most accounts are trusted and have no policy. For them, `is_surely_allowed` clears the session's flag `may_be_restricted`. The
+//! caller in `filters.rs` then skips this file, until a change to the account's restrictions sets the flag again.
 
 use std::sync::Arc;
 
@@ -24,8 +31,9 @@ use smallvec::SmallVec;
 
 use super::{Router, read_with_retry};
 
-/// Whether the account's contact policy stops a stanza. An occupant can always leave a room. Privacy lists are skipped, because
-/// each session applies its own.
+/// Whether the account's contact policy stops a stanza. Unavailable presence is exempt, so that an occupant can always leave a
+/// room. `check` also applies other rules, such as the block list, whose refusals are ignored here. Privacy lists are not even
+/// evaluated, because each session applies its own.
 fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
     account.check(to, PrivacyList::Skip) == Err(Refusal::ContactPolicy)
         && !is_unavailable_presence(stanza)
@@ -37,8 +45,11 @@ fn is_contact(contacts: &Contacts, jid: &str) -> bool {
     state.to() || state.from()
 }
 
-/// The addressees of a stanza for whom `count_stranger_attempt` must decide: those who are not contacts, unless memory shows that
-/// the stanza is allowed and changes no count (`is_free`). The database may still show that they have written before.
+/// The people who would see a stanza, directly or through a room, and for whom `count_stranger_attempt` must decide.
+///
+/// Contacts are left out, and so is anybody for whom `is_free` knows from memory that nothing must be counted: they have written
+/// to the account, or they are already counted and no limit on messages applies. For the others, the account's archive may still
+/// show that they have written before.
 fn strangers(
     config: &Config,
     cache: &AccountCache,
@@ -111,7 +122,8 @@ impl Router {
 
     /// Whether cached data shows that the stanza is allowed. Also refreshes the session's `may_be_restricted` flag.
     fn is_surely_allowed(&self, from: &SessionHandle, stanza: &Stanza, to: &Jid) -> bool {
-        // Cleared before the lookup, so that a concurrent change of the account sets it again.
+        // The flag is cleared before the lookup. If it were cleared afterwards, that could undo a concurrent change of the
+        // account, which has just set it.
         from.set_may_be_restricted(false);
         let known = from.account.map(|_| self.cache.cached(from.bare.as_str()));
         // From the outside in, the three options are `None` if the sender has no account id, if the account is not cached, and
@@ -131,7 +143,8 @@ impl Router {
         let Some(contacts) = self.post.rosters.cached_contacts(account.id) else {
             return false;
         };
-        // The common case, without an allocation. A MUC `<x/>` may hold invitations, which reach other people than `to`.
+        // A message to a contact is the common case, so it is decided here, without collecting the addressees. That is not
+        // possible with a MUC `<x/>`, which may hold invitations that reach other people than `to`.
         if stanza.kind() == Kind::Message
             && is_contact(&contacts, to.bare_str())
             && !stanza.has("x", ns::MUC_USER)

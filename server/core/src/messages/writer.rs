@@ -3,8 +3,16 @@
 //! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the order
 //! of its archive. Only then does it notify the sender's session.
 //!
-//! A stored message is a delivery *debt* until a client acknowledges (*pays*) it. The writer also stores each account's
-//! *watermark*: the archive position up to which everything is acknowledged.
+//! A stored message is a delivery *debt* until a client acknowledges (*pays*) it. Each account's *ledger* tracks that in memory.
+//! The writer stores the account's *watermark* from it: the archive position up to which everything is acknowledged.
+//!
+//! Each message has a *weight*, which is the priority of its sender's traffic class. If the queue holds more than one commit,
+//! heavier messages are written first, and if it is full, lighter ones are refused first.
+//!
+//! In a cluster, a message to another member takes two commits. The recipient's member stores and delivers it, and then the
+//! sender's member stores the *sender's copy* for the sender's own archive. Such a copy has `is_retried` set, and differs in two
+//! ways. It is retried instead of refused, because the sender would otherwise resend a message that has arrived. And since no
+//! recipient waits for it, it may *linger*: wait briefly to share the commit of another message.
 
 mod commit_delay;
 mod event_ids;
@@ -47,8 +55,8 @@ const WAIT_MAX: Duration = Duration::from_millis(4_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
-/// How long a sender's archive copy of an already delivered message may wait to share a commit with another message. It counts from
-/// the last commit that delivered a message.
+/// How long senders' copies may linger. It counts from the last commit that had another kind of message, so they do not wait on
+/// an idle server, where no such message is likely to come.
 const LINGER: Duration = Duration::from_millis(10);
 
 /// Why a message was not stored.
@@ -72,7 +80,7 @@ pub struct Submission {
     pub done: oneshot::Sender<Stored>,
     /// The weight of its sender's traffic class.
     weight: u32,
-    /// Whether it is retried instead of refused ([`Writer::submit_until_stored`]).
+    /// Whether it is a sender's copy, which is retried instead of refused ([`Writer::submit_until_stored`]).
     is_retried: bool,
 }
 
@@ -99,7 +107,7 @@ pub trait Deliver: Send + Sync {
 }
 
 impl Submission {
-    /// Whether it keeps its place in the queue instead of being refused.
+    /// Whether it keeps its place in the queue instead of being refused: it is a sender's copy, and somebody still waits for it.
     fn must_stay_queued(&self) -> bool {
         self.is_retried && !self.done.is_closed()
     }
@@ -156,7 +164,8 @@ impl Drop for QueueCloser {
 pub struct WriterTask {
     storage: Arc<dyn Storage>,
     deliver: Arc<dyn Deliver>,
-    /// Acknowledgements from a failed commit. They are older than those in the ledgers.
+    /// Acknowledgements from failed commits. They are written with the next periodic watermarks, and are put first there, because
+    /// they are older than those in the ledgers.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
     /// Decides [`Commit::is_compact`] for each commit: whether PostgreSQL uses the compressed rows that older versions cannot
@@ -227,9 +236,8 @@ impl Writer {
         answer
     }
 
-    /// Submits the sender's side of a message that its recipient already has. While somebody waits for `done`, it is not
-    /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these. On a busy
-    /// server it waits briefly to share the commit of another message.
+    /// Submits the sender's copy of a message that its recipient already has. While somebody waits for `done`, it is retried
+    /// instead of refused, and no message with the same weight overtakes it. The senders' inboxes limit the number of copies.
     pub(crate) fn submit_until_stored(
         &self,
         own: Message,
@@ -301,6 +309,7 @@ impl WriterTask {
                     continue;
                 }
                 let barriers = std::mem::take(&mut batch.barriers);
+                // Whether the batch has anything but senders' copies, so that a recipient gets a message.
                 let delivers = batch.messages.iter().any(|one| !one.is_retried);
                 let urgent = batch.messages.iter().filter(|one| one.is_urgent()).count();
                 let started = Instant::now();
@@ -322,6 +331,7 @@ impl WriterTask {
                     tokio::time::sleep_until(now + pause).await;
                 }
             }
+            // The server is stopping. Store the last watermarks, so that acknowledged messages are not delivered again.
             let mut paid = std::mem::take(&mut self.paid);
             paid.extend(self.deliver.paid());
             self.write(Batch {
@@ -332,7 +342,7 @@ impl WriterTask {
         })
     }
 
-    /// Takes the next batch. If it would hold only senders' rows, this first waits for another message until `deadline`.
+    /// Takes the next batch. If it would hold only a few senders' copies, this first waits for another message until `deadline`.
     async fn next_batch(&self, deadline: Instant) -> Option<Batch> {
         while self.queue.may_linger() && Instant::now() < deadline {
             let _ = tokio::time::timeout_at(deadline, self.queue.changed()).await;
@@ -385,7 +395,8 @@ impl WriterTask {
                 refuse(refused, &error);
                 self.queue.put_back(retried);
                 self.paid.extend(batch.paid);
-                // Messages that were queued behind a commit that timed out have waited just as long.
+                // The commit may have failed only after a long timeout, during which the queued messages have waited too. Refuse
+                // all of them, whatever their age, instead of letting them wait for another attempt. Senders' copies stay queued.
                 self.queue.refuse_older(Duration::ZERO);
                 is_settled
             }
@@ -410,12 +421,13 @@ impl WriterTask {
             commit.tombstones.extend(message.tombstones.iter().cloned());
             commit.resend_keys.extend(message.resend_key.clone());
         }
-        // Two devices can retract the same message at once.
+        // Two devices can retract the same message at once, but its row must be replaced by a tombstone only once.
         commit.tombstones.sort_by_key(|one| (one.owner.0, one.pos));
         commit.tombstones.dedup_by_key(|one| (one.owner.0, one.pos));
         let stored = stored.filter(|message| message.is_stored());
         commit.complete_events = event_ids::completion(stored.clone(), &*self.deliver);
         for stored in stored {
+            // The stanza is listed once. Its archive rows and its outbox row refer to it by this index.
             let message = commit.messages.len();
             commit.messages.push(NewMessage {
                 bytes: stored.stanza.as_bytes().clone(),
@@ -446,6 +458,7 @@ impl WriterTask {
         commit
     }
 
+    /// Delivers the messages and answers their senders. `positions` has the positions of all their rows, in the same order.
     fn deliver_batch(&self, messages: Vec<Submission>, positions: &[Position]) {
         let mut rest = positions;
         let mut own = Vec::with_capacity(2);

@@ -1,8 +1,20 @@
-//! The queue of pending push notifications. It also tracks which *markers* (the database rows for pending notifications) must be
-//! written or deleted. It does no I/O.
+//! The in-memory queue of pending push notifications. It does no I/O.
 //!
-//! For each device it keeps the newest call, the newest event of each chat, and a few silent events. Memory therefore depends
-//! on the number of chats, and not on how long an app server is down.
+//! An *event* is something that a device must be notified of, and its `Summary` describes it. Messages and calls are shown to the
+//! user. *Silent* events are not: they make the app connect (*resume*), remove a chat's notification (*clear*), or update the
+//! unread count on the app's icon (*badge*). For each device, the queue keeps the newest call, the newest event of each chat, and
+//! a few silent events. Memory therefore depends on the number of chats, and not on how long a push service is down.
+//!
+//! Each waiting device has a task (`sender.rs`), which sees the device's `Events` through a watch channel. It handles the first
+//! event, calls `settle` to remove it, and calls `finish` when none is left.
+//!
+//! A *marker* is a database row from which an event is restored after a restart or a failover. It is identified by the account
+//! and a *marker key*, the `i64` called `marker` here. Events that replace each other have the same marker key, so a device has
+//! one marker for each chat, for example. The type `Key` is something else, and identifies a device.
+//!
+//! The queue collects the markers to write, and those to delete because no event needs them any more. A periodic flush in
+//! `markers.rs` takes both sets and carries them out. A marker has the time of its event, and a deletion names a time too, so
+//! that it spares a marker that a newer event has written under the same key.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -25,7 +37,7 @@ use super::visible::Visible;
 const DEVICES_MAX: usize = 100_000;
 /// The most chats whose events wait for one device.
 const CHATS_MAX: usize = 500;
-/// While this many events wait on one member, a device keeps those of only [`CHATS_MIN`] chats.
+/// While this many events wait on one member, a device's limit is [`CHATS_MIN`] chats instead.
 const EVENTS_MAX: usize = 200_000;
 const CHATS_MIN: usize = 8;
 /// The delay of a notification that only clears another one or changes the badge. A conversation often continues meanwhile, which
@@ -34,7 +46,7 @@ const SILENT_DELAY: Duration = Duration::from_secs(10);
 /// How long a waiting event's own copy of the text is used.
 const TEXT_LIFETIME: Duration = Duration::from_secs(60);
 
-/// An account and one of its devices.
+/// An account and the id of one of its devices.
 pub(super) type Key = (AccountId, i64);
 
 /// An event that a device has not been notified of.
@@ -47,15 +59,15 @@ pub(super) struct PendingEvent {
     pub due_at: Instant,
     /// The key of its marker.
     pub marker: i64,
-    /// Whether its message may have been read or retracted meanwhile.
+    /// Whether its message may have been read or retracted meanwhile. That is then checked before the user is alerted.
     pub may_be_stale: bool,
 }
 
-/// The events that wait for one device.
+/// The events that wait for one device. The fields are in the order in which they are handled.
 #[derive(Default)]
 pub(super) struct Events {
     call: Option<PendingEvent>,
-    /// Oldest first.
+    /// The newest event of each chat, oldest first.
     chats: Vec<PendingEvent>,
     /// The silent event that makes the app connect.
     resume: Option<PendingEvent>,
@@ -81,6 +93,8 @@ impl Events {
         self.call.iter().chain(self.others())
     }
 
+    /// Adds an event, or merges it with the one that it replaces. At the limit of `chats_max` chats, a new chat displaces the
+    /// oldest one, whereas a new clear event is dropped.
     fn add(&mut self, mut event: PendingEvent, chats_max: usize) {
         let sender = event.summary.sender.clone();
         if event.summary.clears() {
@@ -90,8 +104,9 @@ impl Events {
             }
         } else if event.summary.is_badge() {
             if let Some(old) = &self.badge {
-                // Keep the earlier due time. Only a change without an archive row postpones the badge, because it may not be
-                // committed yet, and the count would miss it.
+                // Keep the queued badge's due time, so that a series of changes cannot delay it for ever. The count is read when
+                // the badge is sent. A change without an archive row may not be committed yet, so the badge must also wait for
+                // `COMMITTED_WITHIN`, the time that a commit usually takes at most.
                 let is_committed = event.summary.message.archived.is_some();
                 let earliest = (!is_committed).then(|| event.since + COMMITTED_WITHIN);
                 event.due_at = earliest.map_or(old.due_at, |at| at.max(old.due_at));
@@ -102,13 +117,15 @@ impl Events {
         } else if event.summary.kind == Visible::Call {
             self.call = Some(event);
         } else {
-            // An edit makes no sound, unless it replaces a message that has not been announced yet.
+            // An edit makes no sound. But if it replaces the event of a message that has not been announced yet, the user would
+            // never be alerted. It is then treated as a new message, provided that it is still unread when it is sent.
             let is_unannounced =
                 |old: &PendingEvent| old.is_in(&sender) && !old.summary.message.is_edit;
             if event.summary.message.is_edit && self.chats.iter().any(is_unannounced) {
                 Arc::make_mut(&mut event.summary).message.is_edit = false;
                 event.may_be_stale = true;
             }
+            // A new message makes the chat's pending clear event obsolete, which would remove the new notification.
             if !event.summary.message.is_edit {
                 self.clears.retain(|old| !old.is_in(&sender));
             }
@@ -157,6 +174,7 @@ impl PendingEvent {
         self.summary.sender.bare_str() == chat.bare_str()
     }
 
+    /// Whether both are the same event. A device's task works on a clone, which shares the summary with the queued event.
     fn is(&self, other: &PendingEvent) -> bool {
         Arc::ptr_eq(&self.summary, &other.summary)
     }
@@ -164,7 +182,8 @@ impl PendingEvent {
 
 struct WaitingDevice {
     events: watch::Sender<Events>,
-    /// The markers that the database may have, by key, each with its newest time.
+    /// The device's markers that may be in the database, by marker key, each with the time of its newest event. When no event
+    /// needs a marker any more, its entry moves to `Queue::markers_to_delete`.
     stored_markers: HashMap<i64, Timestamp>,
 }
 
@@ -189,7 +208,7 @@ pub(super) struct Queue {
     event_count: usize,
     /// The markers that must be written, each as its device and the marker's key.
     markers_to_write: HashSet<(Key, i64)>,
-    /// The markers that must be removed, by account and key, each with its time. A marker that is newer than that time stays.
+    /// The markers that must be deleted, by account and marker key, each with a time. A stored marker that is newer stays.
     markers_to_delete: HashMap<(AccountId, i64), Timestamp>,
 }
 
@@ -198,7 +217,7 @@ impl Queue {
         self.waiting.len()
     }
 
-    /// Adds an event. `is_marked` is whether its marker is in the database.
+    /// Adds an event. `is_marked` is whether its marker is already in the database. If not, it is scheduled to be written.
     pub fn add(&mut self, key: Key, event: PendingEvent, is_marked: bool) -> Added {
         let is_full = self.waiting.len() >= DEVICES_MAX;
         let (waiting, added) = match self.waiting.entry(key) {
@@ -213,7 +232,8 @@ impl Queue {
                 (new.insert(device), Added::First(receiver))
             }
         };
-        // Even without `is_marked`, the member that served the account before may have written a marker.
+        // Record the marker for later deletion even without `is_marked`, because the member that served the account before may
+        // have written it.
         keep_newest(
             &mut waiting.stored_markers,
             event.marker,
@@ -260,7 +280,7 @@ impl Queue {
         });
     }
 
-    /// Removes an event that another member has taken over, and leaves its marker to that member.
+    /// Removes an event that another member has taken over. Its marker is not deleted, because that member still needs it.
     pub fn hand_over(&mut self, key: Key, event: &PendingEvent) {
         if let Some(waiting) = self.waiting.get_mut(&key) {
             waiting.stored_markers.remove(&event.marker);
@@ -303,15 +323,17 @@ impl Queue {
         true
     }
 
-    /// Whether the event of a device's marker is waiting, or has been handled.
+    /// Whether the event of a marker that was read from the database must not be queued again. That is so if it, or a newer event
+    /// with the same marker key, is waiting here, or has been handled and its marker is about to be deleted.
     pub fn knows(&self, key: Key, marker: &PushDue) -> bool {
         let waiting = self.waiting.get(&key);
         let waiting = waiting.and_then(|waiting| waiting.stored_markers.get(&marker.device));
-        // `marker.device` holds the marker's key. `None` sorts before any time, so an unknown marker yields false.
+        // Despite its name, `marker.device` holds the marker key. `None` sorts before any time, so an unknown key yields false.
         waiting.max(self.markers_to_delete.get(&(key.0, marker.device))) >= Some(&marker.at)
     }
 
-    /// Schedules the removal of a marker whose event was cancelled. If a queued event needs that marker, it is removed after that.
+    /// Schedules the deletion of a marker that was written in advance, for an event at the time `at` that is not queued after
+    /// all. If a queued event has the same marker key, the marker is deleted only once that event no longer needs it.
     pub fn withdraw(&mut self, key: Key, marker: i64, at: Timestamp) {
         let waiting = self.waiting.get_mut(&key);
         match waiting.filter(|waiting| waiting.stored_markers.contains_key(&marker)) {
@@ -330,12 +352,13 @@ impl Queue {
         self.markers_to_write.insert((key, marker));
     }
 
-    /// Takes the markers that must be written, each with its device.
+    /// Takes the markers that must be written, each with its device. Those whose events have left the queue are dropped.
     pub fn take_to_write(&mut self) -> Vec<(Key, PushDue)> {
         let to_write = std::mem::take(&mut self.markers_to_write);
         let build = |(key, marker): (Key, i64)| {
             let events = self.waiting.get(&key)?.events.borrow();
-            // Events share a marker while version 0.2 is in the cluster. A visible event is preferred, and then the newest.
+            // While version 0.2 is in the cluster, all events of a device have the same marker key, but the marker can describe
+            // only one of them. A visible event is preferred, and then the newest.
             let all = events.all().filter(|event| event.marker == marker);
             let newest = all
                 .map(|event| &event.summary)

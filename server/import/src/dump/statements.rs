@@ -1,4 +1,15 @@
 //! Finds the tables and rows among the statements of a dump, and skips everything else.
+//!
+//! Each call of `Statements::step` reads at most one row, so `State` records where in an `INSERT` or a `COPY` it has stopped.
+//! Column names come from the statement itself, or else from the table's earlier `CREATE TABLE`. Input that could make rows go
+//! missing unnoticed is an error.
+//!
+//! The dump can come from PostgreSQL, MySQL, SQLite, HSQLDB or ejabberd's `export2sql`. This *dialect* is not known in advance.
+//! The first thing that is typical of one tool, such as its header, leads to a call of `Lexer::recognise`, which sets the dialect
+//! and whether backslashes escape characters in strings. Later calls of `recognise` have no effect.
+//!
+//! The lexer holds the last token that was read. `name` returns its text in lower case, `required` reads the next token and fails
+//! at the end of the file, and `take_word` consumes the next token only if it is one of the given words.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -21,7 +32,7 @@ enum State {
     Copy(Option<Arc<Table>>),
 }
 
-/// Distinguishes tables of the same name.
+/// Distinguishes tables of the same name. The caller compares it between rows, to refuse a dump that mixes several databases.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Namespace {
     database: String,
@@ -33,9 +44,12 @@ pub(super) struct Namespace {
 pub(super) struct Statements {
     lexer: Lexer,
     state: State,
-    /// `None` stands for all tables.
+    /// The tables whose rows are returned. `None` stands for all tables.
     wanted: Option<Vec<String>>,
+    /// What a sample of the values has shown: whether ejabberd's strings have literal backslashes (`plain_strings`), and whether
+    /// the text was encoded as UTF-8 twice (`doubly_encoded`).
     survey: Survey,
+    /// Decodes text values, and collects warnings for the operator.
     charset: Arc<Charset>,
     /// The wanted tables of the current database, from their `CREATE TABLE` statements.
     definitions: HashMap<String, Arc<Table>>,
@@ -66,10 +80,12 @@ impl Statements {
         })
     }
 
+    /// How many bytes of the file itself have been read.
     pub fn position(&self) -> u64 {
         self.lexer.input.position()
     }
 
+    /// How many bytes have been read after decompression and decoding.
     pub fn consumed(&self) -> u64 {
         self.lexer.input.consumed
     }
@@ -129,7 +145,7 @@ impl Statements {
                     self.skip_statement()?;
                 }
                 "delimiter" => self.skip_routines()?,
-                // A message that `2>&1` or a terminal has put into the dump.
+                // A message from the dump tool, which `2>&1` or a terminal has put into the dump. The limit 0 discards the line.
                 "mysqldump" | "pg_dump" | "mariadb" => {
                     self.lexer.input.rest_of_line(&mut Vec::new(), 0)?;
                 }
@@ -137,7 +153,7 @@ impl Statements {
                 "alter" => self.skip_statement()?,
                 word => {
                     match word {
-                        // SQLite's `.dump` starts with a `PRAGMA`, and its trailer is the `COMMIT`.
+                        // SQLite's `.dump` starts with a `PRAGMA`. The data follows between `BEGIN` and `COMMIT`, its trailer.
                         "pragma" => self.tool_header(Dialect::Sqlite, false)?,
                         "begin" | "commit" if self.dialect() == Dialect::Sqlite => {
                             self.awaits_trailer = word == "begin";
@@ -159,8 +175,8 @@ impl Statements {
         }
     }
 
-    /// Handles the first line of a tool's output. `backslashes` is whether they escape in its strings. Tools differ in that, so
-    /// one file cannot have the output of two.
+    /// Handles the first line of a tool's output. `backslashes` is whether they escape characters in its strings. Fails if
+    /// another dialect was recognised earlier, because tools differ in their escaping, and the lexer keeps the first.
     fn tool_header(&mut self, dialect: Dialect, backslashes: bool) -> Result<(), String> {
         self.lexer.recognise(dialect, backslashes);
         if self.dialect() == dialect {
@@ -169,9 +185,10 @@ impl Statements {
         Err("the dump of another tool starts here. Do not join the files, but name each of them in one command".to_owned())
     }
 
+    /// Looks for the headers and trailers of dump tools, and for settings, in the comment that was just read.
     fn comment(&mut self) -> Result<(), String> {
         let comment = self.lexer.name();
-        // psql's `\connect`.
+        // The lexer also returns psql's commands as comments, and `\connect` changes the database.
         if let Some(database) = comment.strip_prefix("connect ") {
             self.enter_database(database.to_owned());
         }
@@ -223,6 +240,7 @@ impl Statements {
         self.skip_statement()
     }
 
+    /// Whether the dialect has one statement on each line, so that no semicolon is needed to end it.
     fn ends_at_newline(&self) -> bool {
         matches!(self.dialect(), Dialect::Hsqldb | Dialect::Ejabberd)
     }
@@ -233,14 +251,15 @@ impl Statements {
 
     /// Skips an unknown statement. Fails if it looks like a damaged `INSERT` or `COPY`, whose rows would be lost unnoticed.
     fn skip_unknown(&mut self) -> Result<(), String> {
-        // With no-break spaces, the start of the statement is one word.
+        // If an editor has put no-break spaces into `INSERT INTO`, the lexer reads it as one unknown word. Other damage to the
+        // start shows in a later `VALUES`, or in the `stdin` of a `COPY`.
         if !self.lexer.name().starts_with("insert") && self.skip_unless(&["values", "stdin"])? {
             return Ok(());
         }
         Err("the start of this INSERT or COPY is damaged. Remove the text before it, or make the dump again".to_owned())
     }
 
-    /// Skips the rest of a statement. False if it stops at one of these words.
+    /// Skips the rest of a statement. Returns false if it meets one of these words first, and stops there.
     fn skip_unless(&mut self, words: &[&str]) -> Result<bool, String> {
         loop {
             let token = self.lexer.token()?;
@@ -261,7 +280,8 @@ impl Statements {
         }
     }
 
-    /// Skips MySQL's triggers and procedures, whose `INSERT` statements are not data.
+    /// Skips MySQL's triggers and procedures, whose `INSERT` statements are not data. They stand between a `DELIMITER` line that
+    /// sets another delimiter and the `DELIMITER ;` that restores the semicolon.
     fn skip_routines(&mut self) -> Result<(), String> {
         let mut line = Vec::new();
         self.lexer.input.rest_of_line(&mut line, 80)?;
@@ -276,7 +296,7 @@ impl Statements {
         Ok(())
     }
 
-    /// Reads a name, drops its schema, and notes that the dump has this table.
+    /// Reads a table's name, and notes that the dump has this table. A schema before the name goes into `namespace`.
     fn table_name(&mut self) -> Result<String, String> {
         self.namespace.schema.clear();
         loop {
@@ -339,6 +359,7 @@ impl Statements {
                 if self.definitions.insert(name, table).is_some() {
                     self.namespace.redefinitions += 1;
                 }
+                // HSQLDB keeps the rows of a `CACHED` table in another file, so the operator is warned that they are missing.
                 if is_cached {
                     self.charset.note(CharsetHint::CachedTable, line);
                 }
@@ -365,6 +386,8 @@ impl Statements {
             name,
             ..Table::default()
         };
+        // An entry starts after a comma outside any nested parentheses. Its first token names a column, unless it is the keyword
+        // of a constraint or an index.
         let (mut depth, mut starts_entry) = (1_usize, true);
         while depth > 0 {
             let token = self.lexer.required()?;
@@ -412,7 +435,8 @@ impl Statements {
                 .unwrap_or_default();
             return Ok(Some(Arc::new(table)));
         }
-        // The schema tables of SQLite and HSQLDB, and some system tables of MySQL, are filled without being created.
+        // The schema tables of SQLite and HSQLDB, and some system tables of MySQL, are filled without being created. They are
+        // skipped unless the caller has asked for them by name.
         if definition.is_none() && self.wanted.is_none() && self.has_internal_tables() {
             return Ok(None);
         }
@@ -497,6 +521,8 @@ impl Statements {
         Ok(step)
     }
 
+    /// Builds a row, and decodes each value according to whether its column is binary. Binary values in strings are hexadecimal
+    /// in HSQLDB. In PostgreSQL they are either hexadecimal after `\x`, or have backslash escapes.
     fn row(&self, table: &Arc<Table>, line: u64, literals: Literals) -> Row {
         let value = |(at, literal): (usize, Literal)| {
             let is_binary = table

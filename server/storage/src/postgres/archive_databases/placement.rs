@@ -1,6 +1,13 @@
-//! A *placement* is the main database's record of where the archive rows of an *owner* (an account or a room) are. The *mover*,
-//! a background task, first *reserves* old rows, then *copies* them to an archive database, and finally deletes the originals,
-//! which makes the rows *moved*.
+//! Reads and changes *placements*. A placement is the main database's record of where the archive rows of an *owner* (an account
+//! or a room) are.
+//!
+//! The *mover*, a background task, first *reserves* an owner's old rows, then writes them to the owner's *copy* in an archive
+//! database, and finally deletes the originals, which makes the rows *moved*. Rows are numbered by *position*, and each stage has
+//! a position up to which it has got: `reserved_up_to`, `copied_up_to` and `moved_up_to`. Retention deletes the oldest rows
+//! independently, up to `deleted_up_to`. So the moved rows are those above `deleted_up_to` and up to `moved_up_to`.
+//!
+//! No transaction spans two databases, and a placement is not locked while the mover works. Instead, each change increases its
+//! `version`, and an update takes effect only if the version is still the one that was read.
 
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
@@ -20,7 +27,7 @@ pub(super) struct Assignment {
     pub name: String,
     /// The id that the database must have stored, so that a wrong URL is noticed.
     pub id: String,
-    /// The time of the assignment. It identifies the copy, because copies from earlier assignments may be deleted.
+    /// The time of the assignment. It tells this copy from those of the owner's earlier assignments, which are to be deleted.
     pub assigned_at: i64,
     /// The copy is complete up to this position.
     pub copied_up_to: i64,
@@ -35,7 +42,7 @@ pub(in crate::postgres) struct Placement {
     pub(super) deleted_up_to: i64,
     /// The archived rows up to here are only in the archive database, and all later rows are in the main one.
     pub(super) moved_up_to: i64,
-    /// Rows up to here may have been copied. All are delivered, and imports cannot add any.
+    /// Rows up to here are reserved, so they may have been copied. All are delivered, and imports cannot add any among them.
     pub(super) reserved_up_to: i64,
     /// The latest time of any moved row. A query that starts after it needs no archive database.
     pub(super) newest_moved_at: i64,
@@ -44,18 +51,20 @@ pub(in crate::postgres) struct Placement {
     pub(super) checksum: Option<i64>,
     /// When the last row was copied.
     pub(super) copied_at: i64,
-    /// The number of the owner's last amendment: a tombstone or a new peer that the copy needs too.
+    /// The number of the owner's last *amendment*: a later change to a row, which the copy needs too. It either replaces a
+    /// retracted message with a tombstone, or changes the address of the conversation's other side.
     pub(super) amended: i64,
     /// Whether the mover has found that the database lacks moved rows.
     pub(super) is_missing: bool,
     pub(super) current: Assignment,
-    /// The database that the rows are moving to while the current one is drained.
+    /// The database that the rows are moving to while the current one is being emptied (*drained*).
     pub(super) next: Option<Assignment>,
     /// The backward steps of the clock. Searches by time need them, but only the main database records them.
     pub(super) clock_steps: ClockSteps,
 }
 
 impl Assignment {
+    /// Reads an assignment from the four columns that start at the index `first`.
     fn read(row: &PgRow, first: usize) -> Result<Assignment, Error> {
         Ok(Assignment {
             name: get(row, first)?,
@@ -89,7 +98,8 @@ impl Placement {
         condition: &str,
         owner: i64,
     ) -> Result<Option<Placement>, Error> {
-        // `checksum` is read through JSON, because the source of a database copy can have an older schema without that column.
+        // `checksum` is read through JSON, which yields NULL if the column does not exist. When a whole database is copied, the
+        // source can have an older schema without that column.
         let sql = format!(
             "SELECT owner, version, deleted_up_to, moved_up_to, reserved_up_to, newest_moved_at, copied_at, amended,
              is_missing, database, (SELECT id FROM archive_database WHERE name = database), assigned_at, copied_up_to,
@@ -142,8 +152,10 @@ impl Placement {
             && self.moved_up_to == other.moved_up_to
     }
 
-    /// Fails with [`CHANGED`] if the placement has changed since it was read. It takes no lock and uses the pool for short
-    /// queries, because readers may be waiting for the caller's lock in an archive database.
+    /// Fails with [`CHANGED`] if the placement has changed since it was read.
+    ///
+    /// The caller may hold a lock in an archive database, for which readers may be waiting. So this must be quick: it takes no
+    /// lock, and uses `login`, the main database's pool for short queries.
     pub(super) async fn check_unchanged(&self, databases: &ArchiveDatabases) -> Result<(), Error> {
         let sql = "SELECT 1 FROM archive_placement WHERE owner = $1 AND version = $2";
         let statement = sqlx::query(sql).bind(self.owner.0).bind(self.version);
@@ -164,14 +176,18 @@ impl Placement {
     }
 }
 
-/// Begins a transaction, locks the owner against tombstones, retention, imports and removal, and runs `change`. Fails with
-/// [`CHANGED`] if `change` writes no row. The lock can block commits, so never wait for an archive database while holding it.
+/// Begins a transaction, locks the owner against tombstones, retention, imports and removal, and runs `change`. On success, the
+/// caller must end the transaction. Fails with [`CHANGED`] if the owner is gone or `change` writes no row.
+///
+/// The lock can block the commits of new messages, so never wait for an archive database while holding it.
 pub(super) async fn begin_change(
     main: &mut Lease,
     owner: AccountId,
     change: Statement<'_>,
 ) -> Result<(), Error> {
     main.begin().await?;
+    // `YIELD_TO_COMMITS` sets short timeouts, which limit how long this transaction can block those commits. The other settings
+    // make the planner use indexes, and reuse its plans, because planning a statement costs time for each partition.
     let settings = format!(
         "{YIELD_TO_COMMITS} SET LOCAL enable_seqscan = off; SET LOCAL plan_cache_mode = force_generic_plan"
     );
