@@ -3,6 +3,12 @@
 //! Each file consists of its durable contents and a list of unsynced changes, and so does the set of file names. A power cut
 //! keeps any subset of a file's changes, whole or torn, but only a prefix of the name changes, which file systems journal in
 //! order. Killing the process loses nothing. If the disk has a clock, a sync takes effect at a random moment while it runs.
+//!
+//! The state is in `World`, which all handles share. A file there is a `Node`, with two images: `visible` is what reads return,
+//! and `durable` is what has been synced. Each modification calls `start_operation`, which numbers it and looks up the fault
+//! scheduled for that number. It returns an error for a fault that prevents the operation, and otherwise returns the fault for
+//! the caller to simulate. `Fault::PowerCut` only turns the power off, so that all modifications fail. The test then calls
+//! `power_cut` to lose unsynced changes and turn the power on again.
 
 mod world;
 
@@ -67,7 +73,8 @@ impl SimDisk {
         self.world.lock().capacity_bytes = bytes;
     }
 
-    /// Simulates killing the process. Open files become invalid, but all written data remains, even if unsynced.
+    /// Simulates killing the process. Open files become invalid, but all written data remains, even if unsynced. If a fault has
+    /// turned the power off, the disk works again.
     pub fn kill(&self) {
         let mut world = self.world.lock();
         world.generation += 1;
@@ -77,6 +84,7 @@ impl SimDisk {
     /// Simulates a power cut, which keeps a random part of the unsynced changes.
     pub fn power_cut(&self) {
         let mut world = self.world.lock();
+        // The number of name changes that survive ranges from none to all, hence the `+ 1`.
         let names = world.unsynced_names.len() as u64 + 1;
         let names_kept = world.random.below(names) as usize;
         world.power_cut(names_kept, &mut |world, _number, length| {
@@ -97,7 +105,7 @@ impl SimDisk {
     }
 
     /// Returns a copy of this disk after a power cut. The first `names_kept` name changes survive, and `keep(number)` decides
-    /// what survives of each unsynced file change. Faults and limits are not copied.
+    /// what survives of the file change with that index in the result of `unsynced`. Faults and limits are not copied.
     pub fn after_power_cut(&self, names_kept: usize, keep: &dyn Fn(usize) -> Keep) -> Self {
         let copy = self.copy();
         copy.world
@@ -225,7 +233,8 @@ impl Disk for SimDisk {
     }
 }
 
-/// An open file. `node` is its index in `World::nodes`. It is valid while `generation` equals that of the world.
+/// An open file. `node` is its index in `World::nodes`. Each kill or power cut increments the world's `generation`, which
+/// invalidates the files that were opened before it.
 struct SimFile {
     world: Arc<Mutex<World>>,
     generation: u64,
@@ -266,6 +275,7 @@ impl File for SimFile {
         let fault = self.start_write(&mut world)?;
         let short = fault == Some(Fault::ShortWrite);
         let length = if short { buf.len() / 2 } else { buf.len() };
+        // `length: 0` requests no minimum file length, so the file grows only as far as the bytes need.
         let change = Change {
             at: at as usize,
             bytes: buf[..length].to_vec(),
@@ -281,6 +291,7 @@ impl File for SimFile {
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         let mut world = self.world.lock();
         self.start_write(&mut world)?;
+        // An allocation is a change without bytes, which pads the file with zeros to at least `length`.
         let change = Change {
             at: 0,
             bytes: Vec::new(),
@@ -292,6 +303,7 @@ impl File for SimFile {
     fn sync_data(&mut self) -> io::Result<Duration> {
         let mut world = self.world.lock();
         if self.start_write(&mut world)? == Some(Fault::FailedSync) {
+            // `true` makes the sync fail: each unsynced change stays readable, but has an even chance of never becoming durable.
             world.sync(self.node, true);
             return Err(io::Error::other("simulated failing sync"));
         }
@@ -306,7 +318,8 @@ impl File for SimFile {
         Ok(time)
     }
 
-    /// Completes the syncs in progress at once, for callers that do not wait for their simulated duration.
+    /// Completes the syncs in progress at once, for callers that do not wait for their simulated duration. If there is one, all
+    /// of the file's changes become durable.
     fn wait_for_sync(&mut self) {
         let mut world = self.world.lock();
         let alive = self.generation == world.generation && !world.power_is_off;

@@ -1,7 +1,19 @@
-//! Each waiter gets the right answer, and no awaited result is lost.
+//! Tests that each waiter gets the right answer, and that no awaited result is lost.
 //!
-//! A caller waits for the result (`ProposalFate`) of a proposal with a *ticket*, from `begin(number of writes)`. The state keeps
-//! recent results in a limited *window*, and may drop those below `lowest_unanswered`. A dropped result is reported as `Stale`.
+//! A *proposal* is a request to write to the store. Its id consists of the process's *incarnation*, which is the log index of its
+//! registration, and a sequence number that starts at 1. `begin(number of writes)` assigns the id and returns a *ticket*, with
+//! which the caller waits for the result (`ProposalFate`).
+//!
+//! Dropping a ticket without reading its result *abandons* the proposal, as a caller does after a timeout. The caller can
+//! *resolve* it later: it gets another ticket from `wait_again`, and proposes a no-op with the same id. If the original was
+//! applied, the answer is its stored result. Otherwise the no-op uses up the id, so that the original is never applied. `forget`
+//! drops a ticket whose proposal will not be resolved.
+//!
+//! The replicated state stores each process's recent results in a *window*, which is limited in results and in writes. Its
+//! *floor* is the lowest sequence number that it holds, and a request for an older result is answered with `Stale`. Each proposal
+//! carries `lowest_unanswered`, the lowest number that is awaited or may still be resolved, so that the state can drop the
+//! results below it. `begin` fails with `Busy` if the new proposal would push an awaited result out of a full window. The results
+//! of abandoned proposals have no such protection.
 
 use super::*;
 use crate::entry::{Action, Expect, MemberInfo, Op, Proposal, Registration, Write};
@@ -14,7 +26,7 @@ fn registered() -> Waiters {
     registered_with(Limits::format_1()).0
 }
 
-/// Returns registered waiters, and the state that contains their registration.
+/// Returns waiters that are registered as incarnation 4, and the state that contains their registration.
 fn registered_with(limits: Limits) -> (Waiters, State) {
     let waiters = Waiters::new(BootNonce(3), &limits);
     assert!(matches!(waiters.begin(1), Err(Error::NotReady)));
@@ -35,6 +47,7 @@ fn registered_with(limits: Limits) -> (Waiters, State) {
     (waiters, state)
 }
 
+/// Reports a result for this proposal, as if an entry with it had been applied.
 fn answer(waiters: &Waiters, id: ProposalId) {
     let fate = ProposalFate::Known(Outcome::Nop);
     let applied = Applied {
@@ -88,6 +101,7 @@ async fn a_result_is_kept_after_resolving_fails_without_a_quorum() {
     let id = abandoned.id;
     drop(abandoned);
     let mut request = waiters.wait_again(id).expect("a ticket");
+    // `refuse` reports that the leader has no quorum. That is true of the no-op only: the original may have been applied.
     waiters.refuse(&[id.sequence]);
     assert_eq!(request.fate().await, Some(Notice::NoQuorum));
     drop(request);
@@ -100,6 +114,7 @@ async fn a_result_is_kept_after_resolving_fails_without_a_quorum() {
     let mut retry = waiters.wait_again(id).expect("a ticket");
     answer(&waiters, id);
     assert!(retry.fate().await.is_some());
+    // One proposal is resolved and the other forgotten, so the lowest unanswered number is the next unused one.
     assert_eq!(waiters.lowest_unanswered(), id.sequence + 2);
 }
 
@@ -110,6 +125,8 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
     let mut tickets: Vec<_> = (0..4)
         .map(|_| waiters.begin(1).expect("a ticket"))
         .collect();
+    // The tickets have the sequence numbers 1 to 4. `apply` applies a no-op without notifying the waiters, and returns the state
+    // that a snapshot would then contain.
     let mut apply = |index, sequence, lowest_unanswered, command| {
         let id = ProposalId {
             incarnation: Incarnation(4),
@@ -132,6 +149,7 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
     waiters.installed(&apply(5, 1, 1, None));
     assert_eq!(notice(&mut tickets[0]), nop);
     assert_eq!(notice(&mut tickets[1]), None);
+    // Proposal 3 lets the state drop everything below 3, so the result of proposal 2 can no longer be known.
     waiters.installed(&apply(6, 3, 3, None));
     assert_eq!(
         notice(&mut tickets[1]),
@@ -139,6 +157,7 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
     );
     assert_eq!(notice(&mut tickets[2]), nop);
     assert!(!waiters.is_dead() && notice(&mut tickets[3]).is_none());
+    // Declaring the process dead fails its remaining waiter. No ticket has the number 9, whose proposal only fills the entry.
     let dead = Some(InternalCommand::Dead(Incarnation(4)));
     waiters.installed(&apply(7, 9, 3, dead));
     assert!(waiters.is_dead());
@@ -155,6 +174,8 @@ fn waiters_are_limited_in_number_and_sequence_range() {
         .map(|_| waiters.begin(1).expect("a ticket"))
         .collect();
     assert!(matches!(waiters.begin(1), Err(Error::Busy)));
+    // The window holds as many results as there may be waiters. Dropping the newest ticket makes room for a waiter, but only
+    // dropping the oldest makes room in the window.
     drop(tickets.pop());
     assert!(
         matches!(waiters.begin(1), Err(Error::Busy)),
@@ -168,6 +189,7 @@ fn waiters_are_limited_in_number_and_sequence_range() {
 fn large_batches_reduce_the_number_of_waiters() {
     let waiters = registered();
     let limits = Limits::format_1();
+    // This many of the largest batches fill the window's limit on writes.
     let fit = limits.window_writes / limits.batch_writes;
     let mut tickets: Vec<_> = (0..fit)
         .map(|_| waiters.begin(limits.batch_writes).expect("a ticket"))
@@ -178,7 +200,7 @@ fn large_batches_reduce_the_number_of_waiters() {
     assert_eq!(waiters.lowest_unanswered(), first.sequence);
     tickets.push(waiters.begin(1).expect("a ticket"));
     assert_eq!(waiters.lowest_unanswered(), first.sequence + 1);
-    // Waiting for a dropped result does not block new proposals.
+    // Waiting for a dropped result does not block new proposals. The window has room for one batch less the one write above.
     let _late = waiters.wait_again(first).expect("a ticket");
     assert!(waiters.begin(limits.batch_writes).is_err());
     assert!(waiters.begin(limits.batch_writes - 1).is_ok());
@@ -196,6 +218,7 @@ struct Calls {
     abandoned: Vec<ProposalId>,
     /// The index of the entry that applied each sequence number.
     done: BTreeMap<u64, u64>,
+    /// How often `begin` was refused, and how many waiters were answered with `Stale` and with a result.
     busy: u32,
     stale: u32,
     known: u32,
@@ -256,6 +279,7 @@ impl Calls {
         if !self.abandoned.is_empty() {
             let at = self.random.below(self.abandoned.len() as u64) as usize;
             let id = self.abandoned.swap_remove(at);
+            // `forecast` predicts the window's floor once all proposals so far are applied. A result below it may be gone.
             let floor = self.waiters.0.inner.lock().forecast.floor();
             let ticket = self.waiters.wait_again(id).expect("a ticket");
             self.send(id, Op::Nop);
@@ -263,6 +287,7 @@ impl Calls {
         }
     }
 
+    /// Applies a random one of the sent proposals. One time in three it stays in `sent`, to arrive again as a duplicate.
     fn arrive(&mut self) {
         if self.sent.is_empty() {
             return;
@@ -279,6 +304,7 @@ impl Calls {
         };
         let index = self.state.applied() + 1;
         let applied = self.state.apply(index, &body).expect("in order");
+        // There are events only if keys were written, which neither a no-op nor a recognised duplicate does.
         if !applied.events.is_empty() {
             let before = self.done.insert(sequence, index);
             assert_eq!(before, None, "{sequence} was applied twice");
@@ -288,6 +314,7 @@ impl Calls {
             .window(Incarnation(4))
             .expect("the process is live");
         assert!(window.writes() <= small_limits().window_writes);
+        // One time in four, the waiters learn of the entry through a snapshot instead.
         match self.random.below(4) {
             0 => self.waiters.installed(&self.state),
             _ => self.waiters.applied(&body, applied),
@@ -331,13 +358,14 @@ fn nobody_who_waits_loses_a_result_and_nothing_is_applied_twice() {
         stale += calls.stale;
         known += calls.known;
     }
+    // The test proves something only if each of the three outcomes was frequent.
     assert!(
         busy > 1000 && stale > 100 && known > 1000,
         "{busy} {stale} {known}"
     );
 }
 
-/// The deadline passes just as the result arrives.
+/// The deadline passes just as the result arrives. The caller drops its ticket unread, so the proposal counts as abandoned.
 #[test]
 fn an_answer_that_nobody_read_is_kept() {
     let waiters = registered();
@@ -346,6 +374,7 @@ fn an_answer_that_nobody_read_is_kept() {
     answer(&waiters, id);
     drop(ticket);
     assert_eq!(waiters.lowest_unanswered(), id.sequence);
+    // `forget` releases a proposal even if its ticket has an unread notice, whether that is a refusal or a result.
     let unsent = waiters.begin(1).expect("a ticket");
     waiters.refuse(&[unsent.id.sequence]);
     unsent.forget();

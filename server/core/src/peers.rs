@@ -73,7 +73,7 @@ use crate::spec::Component;
 
 /// The limit for all unanswered messages. Beyond it, new messages fail.
 const PENDING_BYTES: usize = 64 * 1024 * 1024;
-/// Beyond this many unanswered bytes, bulk senders wait for each answer.
+/// Beyond this many unanswered bytes, senders of many messages (*bulk senders*) wait for each answer.
 const BUSY_BYTES: usize = 1024 * 1024;
 /// The timeout for answers that the caller can do without, because the message arrives in order anyway.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -157,6 +157,7 @@ impl GateOutput for Shared {
         }
     }
 
+    /// Records whether the slot's gate has messages, which local work must not overtake. `Peers::is_busy` is unrelated.
     fn is_busy(&self, slot: Slot, is_busy: bool) {
         self.local_slots
             .of(slot)
@@ -171,8 +172,8 @@ pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
 /// A pending reply of kind `K`.
 pub struct Answer<K = ()> {
     reply: oneshot::Receiver<Reply>,
-    /// Whether the sender's slot is moving. Waiting for this answer would then delay the move, during which all sessions of the
-    /// slot are paused. The answer may itself be waiting for the move.
+    /// Whether the slot of the message's author is moving. Waiting for this answer would then delay the move, during which all
+    /// sessions of the slot are paused. The answer may itself be waiting for the move.
     delays_slot_move: bool,
     kind: PhantomData<fn() -> K>,
 }
@@ -304,7 +305,8 @@ impl Peers {
     }
 
     /// The name that determines an address's slot, and that slot. The name is an account, a room, a remote domain, or a host with
-    /// `keep_together`.
+    /// `keep_together`, whose accounts, rooms and nodes share one slot. `None` on a single server, and for any other local
+    /// address without a localpart.
     pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
         let (name, domain) = (address.bare_str(), address.domain());
         if !is_served(&self.0.as_ref()?.config.borrow(), address) {
@@ -313,6 +315,7 @@ impl Peers {
         if self.0.as_ref()?.config.borrow().keeps_together(name) {
             return Some((name.to_owned(), self.slot(name)));
         }
+        // An address at a service other than rooms has no slot of its own, so the keeper's slot is reported for it.
         let slot = self.slot_at(address).unwrap_or(Slot::KEEPER);
         address.localpart().map(|_| (name.to_owned(), slot))
     }
@@ -391,7 +394,8 @@ impl Peers {
         self.is_at_least(slot, State::Open)
     }
 
-    /// The [`epoch`](messages::SessionDescriptor::epoch) for the sessions of an account that is served here.
+    /// The [`epoch`](messages::SessionDescriptor::epoch) for the sessions of an account that is served here: the revision of the
+    /// view at which its slot opened here. If two homes report a session for one client, the higher epoch is current.
     pub fn epoch(&self, account: &str) -> u64 {
         let shared = self.0.as_ref();
         shared.map_or(0, |shared| {
@@ -425,6 +429,7 @@ impl Peers {
         let (from, message) = (shared.slot_of_author(&route), message.encode());
         shared.count_sent(slot, &route, message.len());
         let mut gates = shared.gates.lock();
+        // The gates are abandoned when the whole cluster stops, because no home will answer any more.
         if gates.is_abandoned {
             drop(gates);
             return on_reply(Reply::Failed);
@@ -434,11 +439,13 @@ impl Peers {
             shared.metrics.refused("between_homes");
             return on_reply(Reply::Failed);
         }
+        // A *lasting* message normally has no timeout, because nothing would repair its loss. Presence is an example.
         let waiting = if route.is_lasting {
             Waiting::Lasting
         } else {
             Waiting::Limited
         };
+        // `hold` queues the message. `open` sends the queue if the slot's home can take it now; otherwise it is sent later.
         gates.hold(from, slot, message, waiting, on_reply);
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
@@ -457,7 +464,7 @@ impl Peers {
         let (waiter, reply) = reply_channel();
         let delays_slot_move = self.0.as_ref().is_some_and(|shared| {
             let own = shared.slot_of_author(&message.route());
-            // Bulk senders must wait even then, because nothing else limits their rate.
+            // Under load (`is_busy`), senders must wait even during a move, because nothing else limits their rate.
             own.is_some_and(|own| shared.is_moving_away(own)) && !self.is_busy()
         });
         self.send_raw(slot, message, waiter);
@@ -486,14 +493,16 @@ impl Peers {
     fn ask_run(&self, run: Run, message: &dyn Encode) -> oneshot::Receiver<Reply> {
         let (waiter, answer) = reply_channel();
         if let Some((shared, channel)) = self.0.as_ref().zip(self.channel(run)) {
+            // This message bypasses the slots' queues. `expect` only registers the waiter, under a number that the answer
+            // repeats.
             let number = shared.gates.lock().expect(run, waiter);
             channel.send(&Frame::Tell(number, message.encode()));
         }
         answer
     }
 
-    /// Returns a time only shortly after this run has taken over from a dead run, while messages that the dead run has handled may
-    /// still be resent. Those messages were handled after the returned time.
+    /// Shortly after this run has taken over slots from a dead run, senders may repeat messages that the dead run has already
+    /// handled. During that period, this returns the time after which such duplicates must be looked for, and otherwise `None`.
     pub fn inherited(&self) -> Option<Timestamp> {
         let (at, since) = (*self.0.as_ref()?.last_takeover.lock())?;
         (at.elapsed() < slot_queues::ANSWER_TIMEOUT).then_some(since)

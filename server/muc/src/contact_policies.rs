@@ -3,6 +3,14 @@
 //!
 //! No policy excludes the account's own domain, so only a *mixed* room, whose occupants may have different domains, needs a
 //! check.
+//!
+//! The room's task calls `check_policies` before it handles an event, and that makes two checks. A user who wants to join is
+//! compared with each occupant, and is normally refused if either's policy excludes the other. Policies can also change while
+//! their accounts are in the room, so all occupants of a mixed room are rechecked from time to time. An occupant whose own policy
+//! then excludes another occupant is kicked.
+//!
+//! A *subscriber* (MUC/Sub) takes part in a room without being an occupant. A *nickname key* identifies an occupant in the room's
+//! table of occupants.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,8 +65,9 @@ pub struct PolicyCheck {
 }
 
 impl Shared {
-    /// An occupant's account, if it has a contact policy. There is none if `may_block` is false. An occupant whose cluster member
-    /// has failed (`lost_since`) is checked when it rejoins.
+    /// An occupant's account, if it has a contact policy. The session's flag `may_block` is set for an account with a policy, so
+    /// the lookup is skipped without it. An occupant whose cluster member has failed (`lost_since`) is skipped too, and is
+    /// checked when it rejoins.
     async fn with_policy(&self, occupant: &Occupant) -> Result<Option<Arc<CachedAccount>>, Error> {
         let handle = &occupant.newest().handle;
         if !handle.may_block() || handle.mailbox.lost_since().is_some() {
@@ -72,21 +81,24 @@ impl Shared {
     /// user to join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher affiliation.
     async fn admit(&self, room: &Room, input: &Incoming) -> Result<Option<Vec<String>>, Error> {
         let (user, stanza) = (&input.from, &input.stanza);
+        // `x` is the `<x/>` element of the join that is to be checked, or `None` if there is nothing to check.
         let x = stanza.child("x", ns::MUC).filter(|_| is_join(stanza));
         let mut leaving = Vec::new();
-        // A subscriber may write only while it could join.
+        // A subscriber may write only while it could join, so its message is checked like a join with an empty `<x/>`. The sender
+        // is not an occupant, so `is_inside` means that it is a subscriber, which needs no password.
         let is_writing = stanza.kind() == Kind::Message && room.is_inside(input);
         let x = x.or_else(|| is_writing.then(|| Element::new("x", ns::MUC)));
         let x = x.filter(|_| room.occupants.may_differ_from(user.bare.domain()));
-        // Only a join, or a subscriber's message, is checked. It needs no check either if all occupants are of the sender's
-        // domain, or if the room's own rules refuse it anyway.
+        // No policy is checked if all occupants are of the sender's domain, or if the room's own rules refuse the user, which the
+        // room reports itself. Otherwise `rank` is the user's affiliation.
         let Some(Ok(rank)) = x.map(|x| room.admits(input, Join::parse(&x).password.as_deref()))
         else {
             return Ok(Some(leaving));
         };
         let own = self.cache.load_local(&user.bare).await?;
         let own = own.filter(|own| own.has_policy());
-        // No conflict is possible if neither the user nor, at the last check, any occupant has a policy.
+        // No conflict is possible if neither the user nor, at the last check, any occupant has a policy. Only mixed rooms are
+        // rechecked, so the last check of any other room may be outdated.
         if own.is_none()
             && room.occupants.is_mixed()
             && room.policies_checked.is_some_and(|last| last.found_none)
@@ -181,6 +193,7 @@ impl Task {
         let RoomState::Room(room) = &mut self.state else {
             return Ok(());
         };
+        // Presence other than a join is exempt from the outer rules.
         if input.stanza.kind() != Kind::Presence || is_join(&input.stanza) {
             let config = self.shared.config.borrow().clone();
             room.check_outer_rules(&self.shared.cache, &config, &input.from.bare)
@@ -198,6 +211,7 @@ impl Task {
         Ok(())
     }
 
+    /// Whether all occupants must be checked before this event. Only a stanza or the room's timer (`Tick`) causes a check.
     fn is_recheck_due(&self, event: &Event) -> bool {
         let room = match &self.state {
             RoomState::Room(room) if room.occupants.is_mixed() => room,
@@ -243,10 +257,11 @@ impl Task {
             role: Role::None,
             reason: Some(REASON.to_owned()),
         }));
-        // `Role::None` kicks them (status 307). The code passed here is only for ended memberships.
+        // `Role::None` kicks them (status 307). `NO_LONGER_MEMBER` is the status for changes of affiliation, and is unused here.
         room.apply_ranks(ranks, NO_LONGER_MEMBER, &mut out);
         room.fail_orphaned_requests(&mut out);
-        // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.
+        // If that has emptied a temporary room, `out` has a `Store` effect that destroys it. The effect is dropped, because
+        // somebody may be joining the room. If it stays empty, the next tick destroys it.
         out.0.retain(|effect| !matches!(effect, Effect::Store(..)));
         self.run_all_effects(out, &mut None).await;
     }

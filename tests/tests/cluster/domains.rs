@@ -1,4 +1,12 @@
 //! Tests remote domains, whose homes are spread over the members and can move.
+//!
+//! A remote domain's *home* is the member that serves its streams, and `pin` moves it. The first test federates with a second
+//! Eider. In the others, the test itself plays the remote server, on streams with stream management.
+//!
+//! A remote server resends its unacknowledged messages after a stream breaks. A member cannot know whether a new stream follows a
+//! broken one on another member, so it *compares* the first messages even of a domain's first stream with those that their
+//! recipient has already received. The two `comes_once` tests check the hard case, in which the first copy is not stored yet when
+//! the second arrives. They lock a table to hold the first copy back.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -103,6 +111,7 @@ async fn another_server_notices_no_move() -> Result<()> {
         let listed = command(asked, "federation list", "").await?;
         ensure!(listed.matches(REMOTE).count() == 1, "{listed}");
     }
+    // After its heading, the output must list exactly the two names that have exchanged messages between members.
     let busiest = command(&cluster.members[1], "cluster busiest", "").await?;
     let names: Vec<_> = busiest
         .lines()
@@ -162,7 +171,8 @@ async fn deliver(stream: &mut Client, user: &str, ids: Range<u32>) -> Result<u32
     Ok(answer.attr("h").context("no h")?.parse()?)
 }
 
-/// The oldest query that waits to read the table `resend_key`, identified by its backend and start time.
+/// The oldest query that waits to read the table `resend_key`, identified by its backend and start time. A comparison reads that
+/// table for the digests of messages that were not archived, so such a query is a blocked comparison.
 async fn blocked_comparison(database: &mut PgConnection) -> Result<Option<String>> {
     let sql = "SELECT pid || ' ' || query_start FROM pg_stat_activity
                WHERE wait_event_type = 'Lock' AND query LIKE 'SELECT % FROM resend_key %' ORDER BY query_start LIMIT 1";
@@ -198,6 +208,7 @@ async fn race_two_homes(
     pin(cluster, REMOTE, 0).await?;
     let mut second = open_remote_stream(authority, &cluster.members[0]).await?;
     let handled = deliver(&mut second, user, 0..2).await?;
+    // The race took place if the new home has handled nothing yet, and the old home's query is still the one that waits.
     let has_raced = handled == 0 && blocked_comparison(&mut observer).await? == Some(comparison);
     lock.close().await?;
     Ok(has_raced.then_some(second))
@@ -224,8 +235,8 @@ async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
     bail!("the race did not take place in {RACE_ATTEMPTS} attempts")
 }
 
-/// A message waits for a frozen home until after its stream has closed, and the next stream resends
-/// it.
+/// A message waits for its recipient's frozen home until after its stream has closed, and the next stream resends it. Both copies
+/// then reach the *heir*, the member that takes over from the frozen one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let authority = Authority::new()?;
@@ -237,7 +248,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     here.add_accounts(&user, PASSWORD).await?;
     pin(&cluster, REMOTE, keeper).await?;
     let mut first = open_remote_stream(&authority, here).await?;
-    // A successor has to fence the frozen member before it takes over, which this lock delays.
+    // Before the heir takes over, it must *fence* the frozen member: make the database refuse it. This lock delays that.
     let mut database = PgConnection::connect(&cluster.dsn).await?;
     database
         .execute("BEGIN; LOCK TABLE member_fence IN EXCLUSIVE MODE")
@@ -290,6 +301,8 @@ async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
     send_chats(&mut romeo, &juliet, 3..6, "waits longer").await?;
     let mut stream = open_stream(1).await?;
     expect_chats(&mut stream, 0..6).await?;
+    // The domain moves again, and its old home must close the stream without another message. The next messages then have no
+    // stream, and wait in the outbox in the database, where they must survive the crash of the new home.
     pin(&cluster, REMOTE, 1).await?;
     loop {
         match stream.read(TIMEOUT).await? {

@@ -2,8 +2,15 @@
 //! instead: the server is shutting down, or the account's slot is moving to another cluster member, its next *home*. See
 //! docs/develop/invariants.md, "When a session ends".
 //!
-//! A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. A *gap* records that the session has
-//! missed stanzas. The session's *mirror* is its backup on another member.
+//! A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. The account's *ledger* records which
+//! sessions hold which debts. A *gap* records that the session has missed stanzas. The session's *mirror* is its backup on
+//! another member.
+//!
+//! Stanzas that the client has not acknowledged can be in four places. The stream management queue (`sm`) has those that are
+//! queued for output or already sent. `client_state` holds stanzas back while the client is inactive (XEP-0352).
+//! `behind_catch_up` has those that wait until the *catch-up* has read the older owed messages from storage. The mailbox has
+//! those that the session has not read yet. `unregister` passes the stanzas of all four to the router as undelivered, while
+//! `save` collects them in the stream management queue, which is saved with the session.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -102,7 +109,8 @@ impl SessionEnd {
 impl Session {
     /// Ends the session. In a drain it is saved if possible; otherwise it ends permanently.
     pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
-        // An `<r/>` is unanswered, but waits for no more stanzas. Its answer was delayed only to be batched with other work.
+        // A deadline without a count to wait for means that the answer to an `<r/>` was delayed only to be batched with other
+        // work. There will be no more work, so it is sent now.
         if self.ack_deadline.is_some() && self.ack_at_count.is_none() {
             self.send_acknowledgement();
         }
@@ -137,7 +145,8 @@ impl Session {
         if let Some(error) = &error {
             self.parts.metrics.stream_error(error);
         }
-        // A forwarded client's closing tag can arrive together with the confirmation of the last output.
+        // If another member has the client's socket, it confirms the output that it has written there. The last confirmation can
+        // arrive together with the client's closing tag, so its debts may not have been paid yet.
         self.pay_confirmed();
         // Stores how far the client has received the messages of its subscribed rooms. This needs the queue, so it comes first.
         let saving = self.save_delivered();
@@ -157,11 +166,16 @@ impl Session {
         }
     }
 
-    /// Saves the session for the next start, or for the next home of its slot. Returns false if it cannot continue.
+    /// Saves the session for the next start, or for the next home of its slot. Returns false if the session cannot continue there
+    /// or was not saved, so that the caller must end it.
+    ///
+    /// A session can continue in two ways. In a move, its open stream may be *detached* and forwarded to the next home, so that
+    /// the client stays connected. Otherwise the client must be able to log in again and resume (`outlasts_stream`).
     async fn suspend(&mut self) -> bool {
         let detached = self.detach_for_move().await;
         let can_continue = detached.is_some() || self.outlasts_stream();
         if !(can_continue && self.save().await) {
+            // Put a detached stream back, so that the caller can send the stream error on it.
             self.stream = self
                 .stream
                 .take()
@@ -203,7 +217,7 @@ impl Session {
             self.queue_output(delivery);
         }
         let behind_catch_up = std::mem::take(&mut self.behind_catch_up);
-        // The check for messages lost in a failover has not finished, so the session must not be resumed.
+        // The check for messages lost in a failover has not finished. A gap is recorded, so that the session is not resumed.
         if self.gaps.check.is_some() {
             self.handle.mailbox.add_gap(Gap::State);
         }
@@ -213,7 +227,9 @@ impl Session {
             self.handle.mailbox.close()
         };
         self.handle_controls(mail.controls);
-        // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
+        // While older owed messages are still unread in storage, a newer stored message is left there too, so that the restored
+        // session reads all of them in order. That is so during a catch-up, and after a `Queued::Owed`, which marks the place
+        // where messages were left in storage.
         let mut catching_up = self.catch_up.is_some();
         for queued in behind_catch_up.into_iter().chain(mail.stanzas) {
             match queued {
@@ -223,9 +239,11 @@ impl Session {
             }
         }
         let Some(sm) = &self.sm else { return false };
+        // `sent` is the bytes and stanzas that the client has sent. A session without a stream keeps its last stream's meter.
         let on_stream = self.stream.as_mut().map(|stream| stream.meter().totals());
         let sent = on_stream.or(self.meter.as_ref().map(|meter| meter.totals()));
         let mechanism = self.identity.mechanism.as_str();
+        // `left` lists the debts that this session has left in storage. The ledger is only in memory, so they are saved too.
         let left = self
             .parts
             .sessions
@@ -233,6 +251,7 @@ impl Session {
                 entry.map(|entry| entry.ledger.left_by(self.handle.key))
             });
         let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
+        // If the previous home failed recently, the client may still resend messages, which the restored session must know.
         let orphaned = self.recent_failover();
         let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
         let id = sm.id.clone().unwrap_or_default();
@@ -260,6 +279,8 @@ impl Session {
                 .await;
         };
         let (is_moving, deadline) = (self.pending_move.is_some(), Instant::now() + SAVE_TIMEOUT);
+        // Only a moving session retries, because a shutdown must not wait for the database. `stored` builds the database record,
+        // and is `None` only if the session cannot be serialized.
         while let Some(stored) = saved.stored(id.clone(), account) {
             if parts.saver.save(stored).await {
                 return true;
@@ -292,7 +313,8 @@ impl Session {
         let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
     }
 
-    /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session.
+    /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session. A new
+    /// stream that was waiting to resume the session is closed in the same way.
     async fn close_unfinished(&mut self) {
         self.send_acknowledgement();
         let resuming = self.pending_resume.take().map(|resume| resume.0);

@@ -3,6 +3,11 @@
 //! An *owner* is an account or a room, whose rows in `archive` are numbered by *position*. A row refers to a shared row of
 //! `message`, or has the stanza in `own_bytes`. A *tombstone* replaces a retracted message. The words of a message go to
 //! `message_text`, and later to the full-text index `message_words`; `words_head` has the id of the last indexed message.
+//!
+//! An account's *watermark* is the position up to which its clients have acknowledged everything. It is stored in two places, and
+//! the higher value counts. One is `acked_up_to` in `archive_owner`. The other is the account's newest row, whose `flags` have
+//! the distance from the row back to the watermark above their lowest three bits. A message thus records its owner's watermark
+//! without a separate write.
 
 use rusqlite::{CachedStatement, Connection, Transaction, TransactionBehavior, params};
 
@@ -28,6 +33,7 @@ pub(super) fn commit(
         record_clock_step(connection, backward_step)?;
     }
     insert(connection, state, batch, &assignments)?;
+    // `acked_above` has the acknowledged ranges beyond the watermark. The condition keeps a watermark from moving backwards.
     for (owner, watermark) in &batch.watermarks {
         execute(
             connection,
@@ -39,6 +45,8 @@ pub(super) fn commit(
             ],
         )?;
     }
+    // These records must be stored atomically with the messages: digests for detecting resends, the queue for remote servers, the
+    // devices that may have to be woken, and the events for hooks.
     resend_keys::write(connection, &batch.resend_keys)?;
     outbox::write(connection, batch)?;
     super::push::mark(connection, &batch.push_due)?;
@@ -73,6 +81,7 @@ pub(super) fn insert(
 
 fn write_tombstone(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {
     let (owner, pos) = (tombstone.owner.0, tombstone.pos.0);
+    // The outer `None` means that the row is gone, and the inner one that it has its own bytes instead of a shared message.
     let message: Option<Option<i64>> = optional(
         connection,
         "SELECT message FROM archive WHERE owner = ?1 AND pos = ?2",
@@ -90,7 +99,8 @@ fn write_tombstone(connection: &Connection, tombstone: &Tombstone) -> Result<(),
     }
 }
 
-/// Clears the hashes of the search index block that covers a row. Only an archive copied from PostgreSQL has such blocks.
+/// Clears the hashes of the search index block that covers a row, so that the row's words are not kept. A *block* has the word
+/// hashes of a range of rows with their own bytes. Only an archive copied from PostgreSQL has such blocks.
 fn forget_hashes(connection: &Connection, owner: AccountId, pos: Position) -> Result<(), Error> {
     let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = ?1 AND last_pos >= ?2 AND length(hashes) > 0
                AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = ?1 AND after_pos < ?2)";
@@ -127,12 +137,14 @@ fn assign_positions(
     Ok(assignments)
 }
 
-/// Loads the owner's newest position and time, or returns `None` if the owner does not exist.
+/// Loads the owner's *head*, its newest position and time, or returns `None` if the owner does not exist.
 ///
-/// This also copies the watermark from the newest row (see `encode_flags`) to `archive_owner`, because later rows may lack it, for
-/// example if the owner has been offline since a crash.
+/// This also copies the watermark from the newest row to `archive_owner`. The row is about to stop being the newest, and later
+/// rows may lack the watermark, for example if the owner has been offline since a crash.
 fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, Error> {
-    // `flags >> 3` is the row's distance to the watermark, or 0 if unknown. The third column is NULL unless that one is ahead.
+    // The first column is the highest position ever used: if the newest rows were deleted, `pos_floor` or the watermark is above
+    // the newest remaining one. The third is the watermark in the newest row, or NULL unless it is higher than `acked_up_to`.
+    // `flags >> 3` is the row's distance to the watermark, or 0 if that is unknown.
     let found = optional(
         connection,
         "SELECT max(o.pos_floor, o.acked_up_to, coalesce(a.pos, 0)), coalesce(a.at, 0),
@@ -160,7 +172,8 @@ fn insert_messages(
     assignments: &[PositionAndTime],
 ) -> Result<Vec<i64>, Error> {
     if state.next_message == 0 {
-        // Start above the last indexed id, even if that message was deleted. A lower id would never be indexed.
+        // 0 means that the next id is not cached yet. It starts above the last indexed id (`up_to`), even if that message was
+        // deleted, because a lower id would never be indexed.
         let next = optional(
             connection,
             "SELECT max((SELECT coalesce(max(id), 0) FROM message), up_to) + 1 FROM words_head",

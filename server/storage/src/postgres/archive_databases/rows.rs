@@ -1,8 +1,16 @@
 //! Reads and writes batches of one owner's rows on their way between databases, with their block of the search index.
 //!
-//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database, and its *placement* is the
-//! main database's record of how far the *mover*, a background task, has copied them. A *block* is a row of `archive_words`,
-//! with the word hashes of a range of positions. If its hashes are null, a search reads the rows themselves.
+//! An *owner* is an account or a room, whose rows are numbered by *position*. Its *copy* is the set of its rows in an archive
+//! database. The *mover*, a background task, fills the copy batch by batch with `read` and `append`.
+//!
+//! No transaction spans two databases, so each keeps its own record of the progress. The main database has the owner's
+//! *placement*, with an `Assignment` for each copy, and the archive database has a row of `archive_copy`. Both have a
+//! `copied_up_to`. The copy's is ahead if the mover was interrupted before it updated the placement, or if the main database was
+//! restored from a backup. It is behind if the archive database was restored. Both also have a `deleted_up_to`: the placement's
+//! says which rows have expired, and the copy's says which it may really have deleted, which happens later.
+//!
+//! A *block* is a row of `archive_words`, with the word hashes of the positions above `after_pos` and up to `last_pos`. If its
+//! hashes are null, a search reads the rows themselves. A block whose rows change therefore only needs its hashes cleared.
 
 use super::placement::{Assignment, Placement};
 use super::{ArchiveDatabases, database};
@@ -22,6 +30,7 @@ const BATCH_BYTES: i64 = 2 << 20;
 
 /// The cells of a row of `archive`, in the order of [`TABLES`].
 pub(super) type Row = Vec<Cell>;
+// The indices of cells in a `Row`. `MESSAGE` refers to a message that several owners share, and `OWN_BYTES` is the stanza.
 const MESSAGE: usize = 3;
 const PEER: usize = 6;
 const PEER_RESOURCE: usize = 7;
@@ -44,7 +53,8 @@ pub(super) fn key(row: &[Cell]) -> (i64, i64) {
     }
 }
 
-/// The first or last archived rows above `after` and up to `up_to`, in ascending order. Each contains its stanza.
+/// Reads one batch of the archived rows above `after` and up to `up_to`: the first ones, or the last if `direction` is backward.
+/// They are returned in ascending order, and each contains its stanza.
 pub(super) async fn read(
     lease: &mut Lease,
     owner: AccountId,
@@ -55,8 +65,9 @@ pub(super) async fn read(
     let all = ArchiveFilter::default();
     let mut scan = Scan::new(owner, &all, direction, BATCH_ROWS);
     (scan.low, scan.high) = (after, up_to + 1);
-    // `s` adds each row's stanza and words, and `w` running totals of their sizes. The outer query cuts the batch at the size
-    // limits, but always keeps one row.
+    // `scan` provides the rows as `scanned`. `s` adds each row's stanza and words, and `w` adds running totals of their sizes.
+    // `OFFSET 0` keeps the planner from merging `s` into `w`, and repeating its lookups for each use. The outer query cuts the
+    // batch at the size limits, but always keeps one row.
     let select = format!(
         "SELECT owner, pos, at, message, flags::bigint, kind::bigint, peer, peer_resource, stanza, unpacked_size::bigint, content
          FROM (SELECT *, row_number() OVER seen AS number, sum(octet_length(stanza)) OVER seen AS bytes,
@@ -84,8 +95,8 @@ fn make_compact(mut row: Row) -> Row {
         *stanza = pack(stanza);
         row[UNPACKED_SIZE] = Cell::Integer(size);
     }
-    // Pseudo-words start with a colon. Those that name the owners of a shared message are dropped. `MARKED` describes how the
-    // text was split into words, so it stays.
+    // The words of a shared message include *pseudo-words*, which start with a colon and are not from the text. Those that name
+    // the message's owners are dropped. `MARKED` describes how the text was split into words, so it stays.
     if let Cell::Text(content) = &mut row[WORDS] {
         let without_owners = content
             .split(' ')
@@ -107,7 +118,8 @@ pub(super) fn amend(row: &mut [Cell], bytes: Option<Vec<u8>>, peer: Option<Strin
     }
 }
 
-/// Inserts the rows that are missing, and indexes those above the position `indexed`.
+/// Inserts those of the rows that the database lacks. The search index is taken to cover the positions up to `indexed`, so one
+/// block is added for the rows above it.
 pub(super) async fn insert(
     lease: &mut Lease,
     owner: AccountId,
@@ -121,7 +133,8 @@ pub(super) async fn insert(
     };
     let mut unindexed: Vec<(i64, Option<String>)> = rows.iter().map(words).collect();
     unindexed.retain(|(pos, _)| *pos > indexed);
-    // Some inserted rows are in the range of existing blocks, whose hashes lack their words.
+    // If more rows were inserted than the new block covers, some are in the range of existing blocks, whose hashes lack their
+    // words.
     if inserted > unindexed.len() as u64 {
         let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2";
         lease
@@ -129,6 +142,7 @@ pub(super) async fn insert(
             .await?;
     }
     if let Some((last, _)) = unindexed.last() {
+        // If a block already starts at `indexed`, it is extended instead. Its hashes then no longer cover its range.
         let sql =
             "INSERT INTO archive_words AS w VALUES ($1, $2, $3, $4) ON CONFLICT (owner, after_pos)
                    DO UPDATE SET last_pos = greatest(w.last_pos, $3), hashes = NULL";
@@ -144,14 +158,16 @@ pub(super) async fn insert(
 pub(super) enum Appended {
     /// The copy is complete up to this position.
     UpTo(i64),
-    /// The database lacks rows that were copied earlier.
+    /// The database lacks rows that were copied earlier, so the caller must copy them again. Nothing was appended.
     Lacking,
-    /// The copy has other rows in this range, which the main database does not know. They are deleted only after a grace time.
+    /// The copy has other rows in this range, which the main database does not know. Nothing was appended: the caller must wait
+    /// until the mover has deleted them, which it does only after a waiting period, the *grace time*.
     Blocked,
 }
 
-/// Appends rows that were read after `placement` to the copy in `target`, which ends at `up_to` if there are none. It replaces
-/// earlier copies of these rows, which can be outdated after a restore.
+/// Appends a batch to the copy that `target` describes, in one transaction. `rows` must have been read later than `placement`. If
+/// there are none, the copy is recorded as complete up to `up_to`. Earlier copies of these rows are replaced, because they can be
+/// outdated after a restore.
 ///
 /// It fails if the placement has changed, and checks that while it holds the lock on the owner's row of `archive_copy`. A
 /// deletion changes the placement first, and the mover takes the same lock to apply it. So however long this batch is delayed,
@@ -166,6 +182,9 @@ pub(super) async fn append(
 ) -> Result<Appended, Error> {
     let (owner, last) = (placement.owner, rows.last().map_or(up_to, |row| key(row).1));
     database::begin(archive).await?;
+    // Creates or locks the copy's record, and reads how far it says the copy reaches. `assigned_at` tells this copy from one of
+    // an earlier assignment. `amended` is the number of the last amendment applied. A new copy starts with the placement's,
+    // because its rows are read with all earlier amendments in them.
     let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, $3) ON CONFLICT (owner)
                DO UPDATE SET assigned_at = greatest(c.assigned_at, $2) RETURNING copied_up_to";
     let lock = sqlx::query(sql)
@@ -176,9 +195,11 @@ pub(super) async fn append(
     if let Err(error) = placement.check_unchanged(databases).await {
         return archive.end(Err(error)).await;
     }
+    // The main database believes that more was copied than the copy has received. That matters unless those rows have expired.
     if copied_up_to.max(placement.deleted_up_to) < target.copied_up_to {
         return archive.end(Ok(Appended::Lacking)).await;
     }
+    // The batch covers the positions above `after` and up to `last`.
     let after = target.copied_up_to.max(placement.deleted_up_to);
     let positions: Vec<i64> = rows.iter().map(|row| key(row).1).collect();
     // Whether all rows that the copy already has in this range belong to the batch. Null if it has none.
@@ -189,12 +210,14 @@ pub(super) async fn append(
     if are_all_in_batch == Some(false) {
         return archive.end(Ok(Appended::Blocked)).await;
     }
-    // An earlier attempt has covered a part of this range. Its rows and index blocks are replaced.
+    // An earlier attempt has covered a part of this range, if the copy has rows in it or its record reaches into it. Those rows
+    // and their index blocks are deleted, so that `insert` stores and indexes the whole batch again.
     if after < last && (are_all_in_batch.is_some() || after < copied_up_to) {
         delete(archive, owner, after, last).await?;
         copied_up_to = after;
     }
     insert(archive, owner, rows, copied_up_to).await?;
+    // The copy now has the rows above `after`, so its record must no longer say that it may have deleted them.
     let sql = "UPDATE archive_copy SET copied_up_to = greatest(copied_up_to, $3), deleted_up_to = least(deleted_up_to, $2)
                WHERE owner = $1";
     archive
@@ -203,8 +226,8 @@ pub(super) async fn append(
     archive.end(Ok(Appended::UpTo(last))).await
 }
 
-/// Deletes a batch of an archive database's rows above `after` and up to `up_to`, in a transaction, and cuts them out of the
-/// search index. Returns whether there may be more.
+/// Deletes a batch of an archive database's rows above `after` and up to `up_to`, in the caller's transaction, and cuts them out
+/// of the search index. Returns whether there may be more.
 pub(super) async fn delete(
     archive: &mut Lease,
     owner: AccountId,
@@ -218,6 +241,7 @@ pub(super) async fn delete(
     let batch = sqlx::query(sql).bind(owner.0).bind(after).bind(up_to);
     let row = archive.one(batch.bind(ROWS)).await?;
     let more = get::<i64>(&row, 0)? >= ROWS;
+    // The end of the range that is now empty. If no rows remain, that is the whole requested range.
     let last: i64 = if more { get(&row, 1)? } else { up_to };
     // The first statement splits off the part of a block above the deleted range. The second deletes the blocks that begin in
     // the range, and shortens the one that reaches into it from below.
