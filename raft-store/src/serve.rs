@@ -100,7 +100,8 @@ impl Serve for Server {
             member: self.local.member,
             nonce: self.local.nonce,
             formats: self.local.info.formats,
-            // Peers remember the vote, and bar a later run that reports an older one.
+            // Peers remember this vote. If a later run of this member reports an older one, its disk has lost data, and they
+            // refuse it.
             vote: self.log.durable_vote(),
             last: self.log.log_state().last,
             addresses: self.local.info.addresses.clone(),
@@ -157,7 +158,8 @@ impl Running {
         match request {
             Request::Forward(proposals) => match self.check_leading() {
                 Ok(()) if self.is_removed(from) => Reply::Forwarded(Forwarded::Removed),
-                // The batch could be queued but not proposed. Refusing lets the sender know that it had no effect.
+                // Without disk space, the leader appends nothing, so the proposals would only wait in the queue. A refusal tells
+                // the sender for certain that they had no effect.
                 Ok(()) if self.core.log().is_full() => {
                     Reply::Forwarded(Forwarded::Not(NotServed::Busy))
                 }
@@ -170,7 +172,9 @@ impl Running {
                 Ok(()) => Reply::Forwarded(self.register(registration)),
                 Err(why) => Reply::Forwarded(Forwarded::Not(why)),
             },
-            // Otherwise two members that each consider the other the leader would deadlock.
+            // A follower asks the leader for the *read index*: the log index that it must have applied before a linearizable
+            // read. A member that is not the leader must refuse, because `rounds` would pass the question on to the member that
+            // it considers the leader. Two members that each consider the other the leader would then wait for each other.
             Request::ReadIndex if !self.core.is_leading() => {
                 Reply::ReadIndex(Err(self.not_leader()))
             }
@@ -224,10 +228,12 @@ impl Running {
 
     /// As the leader, queues a member's registration, unless the current state shows that it would be refused.
     fn register(&self, registration: crate::entry::Registration) -> Forwarded {
-        // The member is being removed, which requires that it has no live process.
+        // The member is being removed and has already left the Raft membership. The removal can finish only once the member has
+        // no live run, so it may not register a new one.
         if self.reconciler.is_removing(registration.member) {
             return Forwarded::Not(NotServed::Busy);
         }
+        // The incarnation of the registering process, if it is already registered and has not been declared dead.
         let mut live_run = None;
         if let Some(state) = self.core.machine().read() {
             let members = state.members();

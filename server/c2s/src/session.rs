@@ -3,8 +3,18 @@
 //! With stream management, the task outlives its stream. All its events are polled in one place, `Session::poll`, so that reading
 //! from the client and writing to it never block each other.
 //!
-//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* the debt. In a cluster, the
-//! account belongs to a *slot*, which is served by one member, its *home*.
+//! Stanzas from the client wait in the *inbox* until they are handled. Other tasks put stanzas for the client, and commands for
+//! the session (`Control`), into its *mailbox*. With stream management (XEP-0198), either side sends `<r/>` to request an
+//! acknowledgement, and the other answers with `<a/>`, whose `h` is the number of stanzas that it has handled.
+//!
+//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* the debt. A *catch-up* reads
+//! the owed messages from storage and sends them. A disconnected session whose device has push notifications can *hibernate*,
+//! which means that it waits longer for its client to resume.
+//!
+//! In a cluster, the account belongs to a *slot*, which is served by one member, its *home*. A resumable session has a *mirror*:
+//! a backup on the member that would take over if the home failed. The session updates its mirror before it writes to the client,
+//! so that the mirror has counted every stanza that the client has. A session that has missed stanzas which nothing will send
+//! again has a *gap*, and cannot be resumed.
 
 mod deliver;
 mod end;
@@ -109,13 +119,16 @@ pub struct Session {
     behind_catch_up: VecDeque<Queued>,
     /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
     paid_when_written: VecDeque<(u64, i64)>,
-    /// The `h` at which an `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
+    /// Set if the client's `<r/>` arrived while some of its stanzas were still in the inbox. The answer waits until the number of
+    /// handled stanzas reaches this value, so that it covers them too.
     ack_at_count: Option<u32>,
     /// The deadline for answering that `<r/>` with the current count, even if stanzas are still pending.
     ack_deadline: Option<Instant>,
-    /// Whether a stanza other than a chat state has been handled since the last `<a/>`.
+    /// Whether a stanza other than a chat state has been handled since the last `<a/>`. If not, a session with a mirror may delay
+    /// its next `<a/>` briefly, because each one costs a round trip to the mirror.
     is_ack_urgent: bool,
-    /// How many `<a/>` wait for an error in the mailbox to be sent first.
+    /// The number of `<a/>` that are due but not written yet. They wait while the mailbox holds an error for one of the client's
+    /// messages, because a client that got only the `<a/>` would believe that the message was stored.
     acks_due: u8,
     /// A new stream that waits to resume this session.
     pending_resume: Option<Box<(ClientStream, Resume)>>,
@@ -125,9 +138,9 @@ pub struct Session {
     draining: bool,
     /// Set while the session's slot is about to move. Nothing is read from the client then.
     pending_move: Option<Box<MovePreparation>>,
-    /// The state last sent to the session's *mirror*, its backup on another member.
+    /// The state that was last sent to the session's mirror.
     mirrored: Option<Box<mirror::Mirrored>>,
-    /// Set after a failover, until the client resumes.
+    /// Set if the session was restored from its mirror after a failover, until the client resumes.
     orphaned: Option<Orphaned>,
     /// Tracks whether the session has missed stanzas, which rules out a resumption.
     gaps: gaps::Gaps,
@@ -145,8 +158,9 @@ pub struct Session {
     is_recent_login: bool,
     /// When the unanswered `<r/>` was sent.
     ack_requested_at: Option<Instant>,
-    /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded `queue_bytes`. If there
-    /// are more than `inbox_stanzas`, the session ends.
+    /// The number of stanzas that were taken up from the inbox while the unacknowledged answers to the client's requests were at
+    /// the limit `queue_bytes`. The client's next acknowledgement resets it. If it exceeds `inbox_stanzas`, the client keeps
+    /// sending without taking its answers, and the session ends.
     started_over_limit: usize,
     /// When the unanswered keepalive ping was sent.
     ping_sent_at: Option<Instant>,
@@ -333,11 +347,13 @@ impl Session {
         // While this task runs, senders need not wake it.
         self.handle.mailbox.awake();
         if let Some(stream) = self.stream.as_mut() {
+            // An earlier poll may have found the socket empty and set this flag to skip further reads. New data may have arrived.
             stream.read_later = false;
         }
         loop {
-            // The whole session pauses while it waits for its mirror. The output that waited is then written before more is
-            // added.
+            // While a confirmation from the mirror is outstanding, `ready!` returns and the whole session pauses. `poll_mirror`
+            // yields true when the confirmation has just arrived. The output that waited for it is then written at once, before
+            // the steps below add output that the mirror does not have yet.
             if std::task::ready!(self.poll_mirror(cx))
                 && let Progress::End(end) = self.write(cx)
             {
@@ -384,6 +400,7 @@ impl Session {
             self.handle.set_weight(stream.weight());
         }
         if !self.host_has(Feature::ClientState) {
+            // The host does not offer client state indication, so treat the client as active and stop holding stanzas back.
             self.activate();
         }
         self.wake_at(Instant::now());
@@ -397,7 +414,10 @@ impl Session {
     /// Empties the mailbox. Catch-up commands are handled first, then stanzas, then the other commands.
     fn poll_mail(&mut self, cx: &mut Context<'_>) -> Progress {
         let held_bytes = self.all_held_bytes();
-        // If the slot moves, a slow client gets its remaining stanzas from the next home.
+        // The session is *congested* if much of its output is not written yet. It then normally takes no more stanzas. The
+        // exception is a session that must finish its inbox even if the client reads nothing, as in a shutdown or before a
+        // resumption. For a slot move, that exception ends once the inbox is empty, because a slow client gets its remaining
+        // stanzas from the next home.
         let is_ready_to_move = self.pending_move.is_some() && self.inbox.is_empty();
         if self.is_congested() && (is_ready_to_move || !self.must_finish_inbox()) {
             // Commands are still handled. Stanzas stay in the mailbox, which is bounded.
@@ -421,7 +441,9 @@ impl Session {
         let metrics = &self.parts.metrics;
         metrics.refused_times("session_queue_bytes", mail.refused);
         self.request_acknowledgement();
-        // The full mailbox dropped presence or pubsub events. That counted as a gap in the mirror, which `changed` now updates.
+        // The mailbox dropped presence or pubsub events while it was full, and now has room to get them again. The mirror does
+        // not record that they must be resent, so it has counted them as a gap. `changed` makes the session send its state to the
+        // mirror again, without that gap.
         if mail.missed.any() {
             self.parts.presence.resend_missed(&self.handle, mail.missed);
             self.handle.changed();
@@ -457,7 +479,8 @@ impl Session {
             Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
             Control::Overflow => return Progress::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
-                // `resume` is (new stream, request). The session's subscribed rooms must be able to replay what it has missed.
+                // `resume` is (new stream, request). Start to check whether the rooms to which the account has subscribed
+                // (MUC/Sub) can replay what the session has missed. The resumption waits for the result.
                 self.check_replay(&resume.1);
                 if let Some(earlier) = self.pending_resume.replace(resume) {
                     tasks::spawn(bind::superseded(earlier.0));

@@ -3,6 +3,11 @@
 //!
 //! A *rank* is an affiliation together with a role. XEP-0045's status codes for a removal are 301 (banned), 307 (kicked), 321 (no
 //! longer a member) and 322 (the room became members-only).
+//!
+//! A room changes its own state here, but does no I/O: it adds the stanzas to send and other work to `out`, as *effects*. Besides
+//! occupants, it can have *subscribers* (MUC/Sub), who get its events without joining. A presence has two *forms*, with and
+//! without the occupant's real JID. `config.broadcast` lists the roles whose presence is sent to the other occupants. Section
+//! numbers refer to XEP-0045.
 
 use std::collections::{HashMap, HashSet};
 
@@ -66,7 +71,7 @@ pub enum Update {
     RankChanges(RankChanges),
     /// A configuration, with the affiliations that its form names.
     Config(Box<RoomConfig>, RankChanges),
-    /// The archive position up to which senders stay anonymous.
+    /// The archive position up to which messages may have been sent while the room hid real JIDs. Their senders stay anonymous.
     AnonymousUpTo(i64),
     /// Changed hats or hat assignments.
     Hats(Box<HatChange>),
@@ -117,6 +122,7 @@ impl Room {
             new.set_positions(before.as_ref(), Position(self.live_position().position));
         }
         if let Change::Set(_, rows) = change {
+            // The database must get the same completed rows that will be applied in memory.
             rows.clone_from(&ranks.affiliations);
         }
     }
@@ -132,6 +138,8 @@ impl Room {
                 if has_new_ids {
                     self.renew_occupant_ids();
                 }
+                // If the room was already members-only, a removed occupant has lost the membership (321). Otherwise, the cause is
+                // that the room has just become members-only (322).
                 self.apply_ranks(ranks, if before.members_only { 321 } else { 322 }, out);
                 self.announce_config(&before, out);
                 if has_new_ids {
@@ -154,7 +162,8 @@ impl Room {
     }
 
     /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.
-    /// `non_member_code` is the status code for those whom a members-only room removes.
+    /// `non_member_code` is the status code for those whom a members-only room removes. The events for subscribers are prepared
+    /// first, because they depend on the old affiliations, but are sent after the announcements to the occupants.
     pub(crate) fn apply_ranks(
         &mut self,
         ranks: RankChanges,
@@ -243,7 +252,8 @@ impl Room {
             let before = self.affiliations.own(&new.jid);
             self.affiliations.set(new);
             let after = self.affiliations.own(&new.jid);
-            // The entry of a room that is its own owner is hidden from clients, as in `Room::listed`.
+            // A room can be its own owner, which allows shared groups to use it. That entry is never announced, because clients
+            // refuse to encrypt while a listed address has no keys.
             if before != after
                 && !visible.contains(new.jid.as_str())
                 && new.jid != self.jid.as_str()
@@ -365,6 +375,7 @@ impl Room {
         self.send_self_presence(occupant, None, &details, out);
         let newest = occupant.newest();
         if self.config.broadcast.has(occupant.role) {
+            // The presence without a reason is the occupant's ordinary one. With a reason, it must be built for this change.
             let forms = match reason {
                 None => occupant.both_forms(),
                 Some(_) => occupant.forms(&newest.last_presence(), &newest.handle.full, &details),
@@ -409,7 +420,9 @@ impl Room {
         }
         // Status 104 is sent in addition to the specific codes, because many clients reload the room's features only on 104.
         let mut codes: Vec<u16> = vec![104];
-        // A locked room has had no public log to disable, and clients show 171 as "messages are not stored".
+        // A new room is locked until its owner has configured it. If that first configuration keeps an archive that is not
+        // public, 171 is left out: the locked room had no public log to disable, and clients show 171 as "messages are not
+        // stored". Neither 170 nor 171 is sent if the host allows no archives (`limits.archives`).
         let starts_private = !before.is_open && after.archived && !after.is_publicly_logged();
         if before.is_publicly_logged() != after.is_publicly_logged()
             && self.limits.archives
@@ -430,7 +443,8 @@ impl Room {
 
     /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(crate) fn switched_off(&mut self, out: &mut Effects) {
-        // Subscribers stop receiving too, when the rights of their sessions are checked before the next event.
+        // Turn subscriptions off, and have the rights of the subscribers' sessions (the *followers*) checked before the next
+        // event. That check then stops their events too.
         self.limits.subscriptions = false;
         self.followers_checked = false;
         let details = PresenceDetails {
@@ -480,6 +494,7 @@ impl Room {
     /// Drops the affiliations of a removed account or an erased host. The caller deletes the stored ones.
     pub(crate) fn account_gone(&mut self, account: &BareJid, out: &mut Effects) {
         let ending = self.affiliations.entries_removed_with(account).into_iter();
+        // Storing an empty entry for a JID removes its affiliation.
         let affiliations = Vec::from_iter(ending.map(|jid| Entry::default().stored(jid)));
         if !affiliations.is_empty() {
             let ranks = RankChanges {

@@ -3,6 +3,9 @@
 //! Recovery is *armed* once the members renew a heartbeat in the database. If it stops for `auto_recover_seconds`, a waiting
 //! member creates a new cluster with a new id. `Cluster::replace` kills members, and starts them again with empty data
 //! directories.
+//!
+//! A copy of the database has no heartbeat either, although the cluster may be running on the original. Members therefore recover
+//! only if every database host answers, and the database's name, address and timeline are those that the cluster last recorded.
 
 use std::time::{Duration, Instant};
 
@@ -72,6 +75,7 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
     let first = &cluster.members[0];
     first.add_accounts(&["anna".to_owned()], PASSWORD).await?;
     let before = cluster.await_all_members().await?;
+    // A *pin* keeps an account on one member. It is saved in the database too, so it must survive the recovery.
     command(
         first,
         &format!("cluster pin anna@localhost {}", cluster.id_of(1).await?),
@@ -86,6 +90,8 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
         ensure!(began.elapsed() < TIMEOUT, "the pin is not saved");
         sleep(Duration::from_millis(500)).await;
     }
+    // The members stop one by one, so the votes pass to those that stop last. The first three therefore have no majority of the
+    // old cluster, and must create a new one.
     block_in_place(|| {
         cluster
             .members
@@ -100,7 +106,7 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
     let recovered = cluster.await_all_members().await?;
     ensure!(recovered["cluster"] != before["cluster"]);
 
-    // The other two have a majority of the old cluster's votes.
+    // The other two have a majority of the old cluster's votes. They must still join the new cluster, and not revive the old one.
     block_in_place(|| cluster.run(&[3, 4]))?;
     ensure!(cluster.await_all_members().await?["cluster"] == recovered["cluster"]);
     await_output(first, "alert list", "cluster-recovered").await?;
@@ -125,6 +131,7 @@ async fn only_a_replaced_member_is_removed() -> Result<()> {
     let lost = cluster.id_of(2).await?;
     cluster.members[2].kill();
     sleep(WATCHED_FOR).await;
+    // A crashed member stays in the cluster, and so in the metrics, until a new member has taken its place.
     ensure!(cluster.members[0].metrics().await?.contains(&lost));
     cluster.replace(&[2])?;
     ensure!(cluster.await_all_members().await?["cluster"] == before["cluster"]);
@@ -141,6 +148,8 @@ async fn nobody_recovers_on_a_copy_of_the_database() -> Result<()> {
         database_name(&cluster)?,
         owner(&cluster, &cluster.database)?,
     );
+    // Make two copies: a dump that is loaded under another name, and a promoted standby, which has another address. Each is given
+    // to one new member, which must wait instead of recovering.
     let dump = cluster.members[0].directory.join("dump");
     cluster.database.dump(name, &dump)?;
     let renamed = cluster.database.database("drill")?;
@@ -166,6 +175,7 @@ async fn nobody_recovers_on_a_copy_of_the_database() -> Result<()> {
             .sql("drill", "SELECT cluster FROM cluster_founding")?
             == before
     );
+    // The operator can still recover on a copy, by command.
     command(&cluster.members[2], "cluster recover", "").await?;
     block_in_place(|| cluster.members[2].await_readiness())
 }
@@ -174,6 +184,7 @@ async fn nobody_recovers_on_a_copy_of_the_database() -> Result<()> {
 fn recovery_needs_every_database_host_and_the_same_timeline() -> Result<()> {
     let cluster = plan(1)?;
     let (member, mut standby) = (&cluster.members[0], cluster.database.standby()?);
+    // List the standby as a second host in the database URL.
     let dsn = cluster
         .dsn
         .replace('@', &format!("@127.0.0.1:{},", standby.port));
@@ -187,6 +198,7 @@ fn recovery_needs_every_database_host_and_the_same_timeline() -> Result<()> {
     cluster.await_armed()?;
 
     member.kill();
+    // A promotion starts a new timeline. The cluster is down, so it cannot record that one.
     standby.sql("postgres", "SELECT pg_promote()")?;
     cluster.replace(&[0])?;
     member.await_log("the database may be a copy: its timeline")
@@ -204,6 +216,7 @@ fn a_majority_is_replaced_only_if_it_has_lost_the_database_as_root() -> Result<(
         let (old, new) = (&cluster.members[..2], &cluster.members[2]);
         old[0].add_accounts(&["anna".to_owned()], PASSWORD).await?;
         let before = owner(&cluster, &cluster.database)?;
+        // First, the new member cannot reach the two old ones. They still renew the heartbeat, so it must wait.
         let mut cuts = Vec::new();
         for member in old {
             cuts.extend([(member.address, new.address), (new.address, member.address)]);
@@ -218,6 +231,8 @@ fn a_majority_is_replaced_only_if_it_has_lost_the_database_as_root() -> Result<(
             "a partition caused a recovery"
         );
 
+        // Now the old members lose the database too. The new one recovers, and must *fence* them: mark them as dead in the
+        // database, which then refuses their writes.
         cuts.extend(old.iter().map(|member| (member.address, network::DATABASE)));
         network.cut(&cuts)?;
         new.await_log("automatic recovery is armed")?;

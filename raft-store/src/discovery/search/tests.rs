@@ -1,4 +1,7 @@
 //! Tests how the results of discovery sources are filtered and passed on.
+//!
+//! A *source* finds the addresses of possible members. A `Search` polls each source and keeps its latest result. It also adds the
+//! usable addresses to the `AddressBook` as *hints*: addresses at which any member may be dialled.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -58,6 +61,7 @@ impl Discovery for Slow {
 #[tokio::test(start_paused = true)]
 async fn a_failing_source_is_retried_with_backoff() {
     let calls = Arc::new(AtomicU32::new(0));
+    // The search has room for the result of one source, which `poll_source` stores at index 0.
     let search = Search(Arc::new(Mutex::new(vec![Source::default()])));
     let (task_search, source, book) = (search.clone(), Slow(calls.clone()), AddressBook::default());
     let hints = book.clone();
@@ -68,9 +72,11 @@ async fn a_failing_source_is_retried_with_backoff() {
             .await;
     });
     sleep(QUERY_TIMEOUT).await;
+    // The first query hangs until its timeout. `found` returns all addresses, and whether every source has answered.
     assert_eq!(search.found(), (vec![], false));
     assert_eq!(calls.load(Ordering::Relaxed), 1);
-    // Three failures cause delays of 1, 2 and 4 times the first pause, plus up to 50% jitter.
+    // The timeout and the two errors cause delays of 1, 2 and 4 times the first pause. With up to 50% jitter, they add up to less
+    // than 11 times that pause.
     sleep(FIRST_PAUSE * 11).await;
     assert_eq!(search.found(), (vec!["late:1".to_owned()], true));
     assert_eq!(hints.hints(), ["late:1"]);

@@ -1,7 +1,8 @@
 //! Fuzzes a whole connection. Bad input may close that connection, but must not affect others.
 //!
 //! Member A is under test, B is a healthy peer, and C sends raw frames: `[body length 4][channel 2][body]`, little-endian.
-//! Channel 0 carries control messages such as the opening *hello*, 1 requests, 2 replies, and 16 and up the named channels.
+//! Channel 0 carries control messages such as the opening *hello*, 1 requests, 2 replies, and 16 and up the named channels. A
+//! request and its reply start with the same number. `begin` starts a frame, and `close` fills in its length.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -29,14 +30,18 @@ fn data(channel: u16, bytes: usize) -> Vec<u8> {
     frame
 }
 
+/// The valid inputs that the fuzzer mutates: everything that C sends on a connection for Raft, on one for other calls and named
+/// channels, and on one for snapshots, which C refuses after its hello.
 fn conversations() -> Vec<Vec<u8>> {
-    // The hello has no addresses, so that no outgoing dial competes with the fuzzed connection.
+    // The hello has no addresses, so that no outgoing dial competes with the fuzzed connection. 30 is the nonce that identifies
+    // C's process.
     let hello = Hello {
         addresses: Vec::new(),
         ..hello(C, 30, "")
     };
     let hello_frame = |class| Control::Hello(class, hello.clone()).frame();
     let (number, bytes) = (16, 1 << 20);
+    // Flow control: this allows A to send more bytes on channel 16.
     let credit = Control::Credit { number, bytes };
     let raft = [
         hello_frame(ConnectionClass::Raft),
@@ -60,6 +65,7 @@ fn conversations() -> Vec<Vec<u8>> {
     ];
     let refused = [
         hello_frame(ConnectionClass::Snapshot),
+        // The number is the code of the reason.
         Control::Refused(4).frame(),
     ];
     vec![raft.concat(), calls.concat(), refused.concat()]
@@ -68,6 +74,8 @@ fn conversations() -> Vec<Vec<u8>> {
 /// Sends `input` on a new connection. Checks that no more is delivered than was sent, and that other peers still work.
 async fn converse(network: &Network, a: &Node, c: &dyn Transport, input: &[u8]) {
     let mut stream = c.connect("a:1").await.expect("it listens").stream;
+    // A opens its end of the named channel while C talks, so that the fuzzed data has a receiver. The incarnation is an arbitrary
+    // number for A's own process.
     let channel = timeout(SECOND, a.link.channel("stanzas", C, Incarnation(9)));
     let talks = async {
         let written = stream.write_all(input).await;
@@ -85,6 +93,7 @@ async fn converse(network: &Network, a: &Node, c: &dyn Transport, input: &[u8]) 
         assert!(bytes <= input.len());
     }
     drop(stream);
+    // A's fake server records every request that it gets. That list must not grow with each input.
     a.serve.served.lock().clear();
     assert_eq!(a.send_ping(B, SECOND).await, pong());
     assert!(network.streams(A, B) >= 1);

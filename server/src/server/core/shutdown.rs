@@ -23,6 +23,8 @@ const LATE_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 impl Core {
     /// Ends all sessions within `grace`. Resumable sessions are saved, so that they can be resumed after the restart.
     pub async fn drain(&self, grace: Duration) {
+        // In a cluster, refuse further requests from other members. They keep them for the members that take over. This member
+        // can still send its own.
         self.parts.sessions.peers.end();
         // Stop pubsub first, because sessions that are ending would miss its notifications.
         self.close_pubsub().await;
@@ -35,6 +37,8 @@ impl Core {
         let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
         // End the other sessions first, so that resumable ones are saved with the resulting unavailable presence.
         let _ = tokio::time::timeout(grace / 2, drain_sessions(&ended)).await;
+        // `drain_sessions` tells sessions to stop, and waits until they have. The first group is included again, because some of
+        // its sessions may have needed more than their half of the time.
         let all = async { tokio::join!(drain_sessions(&ended), drain_sessions(&saved)) };
         if tokio::time::timeout(grace / 2, all).await.is_err() {
             tracing::warn!("some sessions did not close before the shutdown timeout");
@@ -43,6 +47,8 @@ impl Core {
         let _ = tokio::time::timeout(PUSH_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
         self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
         self.close_outbound().await;
+        // Stanzas still arrived for sessions that were already saved. Add them to the saved sessions, now that their sources are
+        // closed.
         let late = tokio::time::timeout(LATE_SAVE_TIMEOUT, save_late_stanzas(&self.parts));
         if !matches!(late.await, Ok(Ok(()))) {
             tracing::warn!(
@@ -90,6 +96,8 @@ impl Core {
         self.close_rooms().await;
         self.close_outbound().await;
         self.parts.sessions.hooks.stop();
+        // `writer` holds the join handle of the writer's task. That task finishes only when every handle for submitting messages
+        // is gone, so the parts that own those handles must be dropped before waiting for it.
         let writer = self.writer.clone();
         drop(self);
         if tokio::time::timeout(Duration::from_secs(10), &mut *writer.lock().await)

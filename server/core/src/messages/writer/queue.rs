@@ -4,6 +4,12 @@
 //! Weights have no effect while the whole queue fits into one commit. Beyond that, lighter messages wait, so their sessions'
 //! inboxes fill up and their sockets are not read. A message is refused if it waits too long. If the queue is full, the newest
 //! message of the lightest class is refused.
+//!
+//! The exception is a *sender copy*, a submission with `is_retried` set. If sender and recipient are served by different cluster
+//! members, the message is first stored and delivered at the recipient's member. Only then is the copy for the sender's own
+//! archive queued. Refusing that copy would make the sender repeat a message that has already arrived. It therefore stays queued
+//! for as long as somebody waits for its result (`must_stay_queued`), even beyond the queue's limits, and is put back if its
+//! commit fails.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -29,6 +35,7 @@ struct State {
     by_weight: BTreeMap<Reverse<u32>, VecDeque<Submission>>,
     stanzas: usize,
     bytes: u64,
+    /// The messages that each account's clients have acknowledged. The next commit stores all of these acknowledgements.
     paid: Vec<(AccountId, Acknowledged)>,
     /// Callers that wait until all earlier messages are stored or refused, in order of arrival.
     barriers: VecDeque<Barrier>,
@@ -78,7 +85,8 @@ impl State {
         }
     }
 
-    /// Removes the newest message of the lightest class whose newest message may be refused.
+    /// Removes the newest message of the lightest class. A class is skipped if its newest message is a sender copy that must
+    /// stay.
     fn pop_lightest(&mut self) -> Option<Submission> {
         let mut lightest = self.by_weight.values_mut().rev();
         let last = lightest.find_map(|class| class.pop_back_if(|last| !last.must_stay_queued()))?;
@@ -103,7 +111,7 @@ impl State {
         settled
     }
 
-    /// Removes the messages that have waited for at least `age` and may be refused.
+    /// Removes the messages that have waited for at least `age`, except for sender copies that must stay.
     fn take_older(&mut self, age: Duration) -> Vec<Submission> {
         let mut late = Vec::new();
         for weight in self.weights() {
@@ -148,6 +156,7 @@ impl Queue {
                 "archive_queue_bytes"
             };
             let Some(lightest) = state.pop_lightest() else {
+                // The newest message of each class is a sender copy that must stay, so the queue remains over its limit.
                 break;
             };
             evicted.push(lightest);
@@ -195,7 +204,8 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Whether the next commit can wait: the queue has only a few senders' archive copies of messages that are already delivered.
+    /// Whether the next commit may wait (*linger*) for other messages to share it. That is so if the queue holds only a few
+    /// sender copies, because no recipient waits for those.
     pub fn may_linger(&self) -> bool {
         let state = self.state.lock();
         let mut queued = state.by_weight.values().flatten();
@@ -229,8 +239,8 @@ impl Queue {
         let is_finished = state.closed && batch.is_empty();
         let has_classes = state.by_weight.len() > 1;
         drop(state);
-        // A sender's archive copy often shares its commit with the reply to that message. The reply must be archived after it,
-        // even if its class is heavier.
+        // A sender copy often shares its commit with the reply to that message. The reply must be archived after it, even if the
+        // reply's class is heavier, so such a batch is put back into the order of arrival.
         if has_classes && batch.messages.iter().any(|queued| queued.is_retried) {
             batch.messages.sort_by_key(|queued| queued.since);
         }

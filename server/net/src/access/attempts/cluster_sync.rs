@@ -1,4 +1,11 @@
 //! The results of login attempts that cluster members exchange, so that all count the same failures. Each is one line of JSON.
+//!
+//! A failure counts in two *histories* (lists of recent failures): that of its account, and that of its address. If the account
+//! has recently logged in from the address, the address is *known*. Such attempts have separate histories, so that guessing from
+//! other addresses cannot lock the owner out.
+//!
+//! A *mark* identifies a failure within a history, so that a report that arrives twice counts once. It is a hash of the wrong
+//! password, or of the attempt's time if the password is unknown, as with SCRAM.
 
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{BuildHasher as _, Hash, Hasher as _};
@@ -26,17 +33,17 @@ pub struct AttemptReport {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The password was wrong, and has been repeated `again` times.
+    /// The password was wrong. `again` is 0 for its first use, and otherwise the number of repetitions since then.
     Wrong { mark: Mark, again: u32 },
-    /// The failure turned out to repeat another one, and no longer counts.
+    /// The failure with this mark turned out to have the same password as another failure, so it no longer counts.
     GivenBack { mark: Mark },
-    /// The password was right.
+    /// The password was right. This clears the account's earlier failures, and makes the address known.
     LoggedIn,
 }
 
 impl Attempts {
-    /// A hash by which any member recognises a repeated wrong password for an account with this salt. It needs no secret: a
-    /// colliding password is just treated as wrong, which reveals nothing.
+    /// A hash by which any member recognises a repeated wrong password for an account with this salt. The hash needs no secret
+    /// key: a password whose mark collides with that of a wrong one is just treated as wrong too, which reveals nothing.
     pub fn mark(&self, salt: &[u8], password: &impl Hash) -> Mark {
         let mut hasher = DefaultHasher::new();
         (salt, password).hash(&mut hasher);
@@ -95,6 +102,7 @@ impl Attempts {
             return;
         };
         let (address, known, what) = (report.address, report.known, report.what);
+        // Applies the outcome to one history. It is used for the account's history, and below for the address's.
         let change = |history: &mut FailureHistory, limit| match what {
             Outcome::Wrong { mark, again } => {
                 let wrong = FailedAttempt {
@@ -117,6 +125,7 @@ impl Attempts {
         let of_account = |history: &mut FailureHistory| change(history, limits.per_account);
         state.accounts.change(&account, window, now, of_account);
         match what {
+            // A login does not clear the address's failures, which may concern other accounts.
             Outcome::LoggedIn => {
                 state
                     .known_addresses

@@ -4,6 +4,14 @@
 //! database. The owner's rows there are its *copy*. Its *placement*, a row in the main database, says what the copy should
 //! contain. Setting the placement's `due_at` to 0 makes the owner *due*: the mover then compares the two as soon as it can.
 //!
+//! A placement names the owner's `database` and, while the rows move from that one to another, the `next_database`. A copy is
+//! identified by `assigned_at`, the time when its owner was assigned to the database. Rows are numbered by *position*: the copy
+//! reaches up to `copied_up_to`, and the main database no longer has the rows up to `moved_up_to` or `deleted_up_to`. An
+//! *amendment* changes a row that may already be copied, for example into the tombstone of a retracted message. The placement and
+//! the copy each store the number of their last amendment in `amended`.
+//!
+//! Two mechanisms find the differences between the databases:
+//!
 //! - Both databases store a *generation*, a number that changes with each step of the mover. If the two numbers differ, one
 //!   database was restored, and all owners that are assigned to the archive database become due.
 //! - A *sweep* goes the other way, and looks up each copy in the main database. A copy that no placement names is *discarded*:
@@ -36,8 +44,9 @@ struct SweepTrigger {
     reconciled_at: i64,
     /// When an account's room messages were last erased.
     erased_at: i64,
-    /// Rows older than this are moved. It changes daily, and the resulting daily sweep covers a restore that the generation
-    /// does not reveal, because it undid only an interrupted step.
+    /// Rows older than this are moved. It changes daily, which causes a daily sweep. That sweep finds the effects of a restore
+    /// that undid only an interrupted step. The generation does not reveal such a restore, because it changes at the end of a
+    /// step.
     before: Timestamp,
 }
 
@@ -49,10 +58,13 @@ impl ArchiveMover<'_> {
         registration: &mut Registration,
         generation: i64,
     ) -> Result<(), Error> {
+        // `next_generation` is no sign of a restore: `advance_generation` may have been interrupted after it gave that number to
+        // the archive database.
         let is_restored = generation != registration.generation
             && Some(generation) != registration.next_generation;
         if is_restored {
             tracing::warn!(name = %registration.name, "an archive database or the main database was restored; comparing all archives");
+            // Adopt the archive database's number. `revisit_after = 0` starts to make the owners due below, from the first one.
             let sql = format!(
                 "UPDATE archive_database SET generation = $3, next_generation = NULL, revisit_after = 0, reconciled_at = {NOW_US}
                  WHERE name = $1 AND generation = $2 RETURNING reconciled_at"
@@ -83,8 +95,12 @@ impl ArchiveMover<'_> {
         Ok(())
     }
 
-    /// Gives both databases a new generation. It follows the time, so that none is reused after a restore. The main database
-    /// records it in advance, so that an interruption does not look like a restore.
+    /// Gives both databases a new generation. The number is derived from the time, so that none is reused after a restore.
+    ///
+    /// No transaction spans both databases, so this takes three writes. The main database announces the number in
+    /// `next_generation`, the archive database stores it, and the main database makes it the current one. The announcement keeps
+    /// an interruption from looking like a restore. If a write finds another generation than expected, the rest is skipped, and
+    /// the next `reconcile` compares the numbers.
     pub(super) async fn advance_generation(
         &self,
         registration: &Registration,
@@ -173,14 +189,16 @@ impl ArchiveMover<'_> {
         registration: &Registration,
         copies: &[PgRow],
     ) -> Result<Vec<SweptRoom>, Error> {
-        // - `c` joins each copy with its placement. `known_up_to` is how far the main database expects the copy to reach, or
-        //   null if no placement names this database. `is_outdated` means that they disagree on the last amendment (a tombstone
-        //   or a new peer).
-        // - `due` makes an unscheduled owner due if its copy is outdated or reaches too far, or its placement has no checksum.
-        // - `discarded` queues the unknown copies for deletion, even if they were deleted before. `since = 0` skips the grace
-        //   time for an erased owner, and `amendment = 0` asks for the copy to be amended while it waits.
+        // - `c` joins each copy with its placement. `known_up_to` is how far the main database expects the copy to reach, or null
+        //   if no placement names this database. `is_outdated` means that they disagree on the last amendment.
+        // - `due` makes an owner due if it has no `due_at` yet, and its copy is outdated or reaches too far. It also does so if
+        //   the placement's `checksum` of the moved rows is unknown, because the mover then has to store a new one.
+        // - `discarded` queues the copies that no placement names for deletion. A discard that `is_done` is queued again, because
+        //   the copy evidently exists again. The grace time starts at `since`, so 0 skips it for an erased owner. `amendment = 0`
+        //   asks for an outdated copy to be amended while it waits, because a restore may bring it back into use.
         // - The result lists the rooms, provided that any erasure covers room messages. The copied rows between `originals_after`
-        //   and `known_up_to` still have their originals in the main database.
+        //   and `known_up_to` still have their originals in the main database. They must stay equal to those originals, so
+        //   `blank_erased` skips them.
         let sql = format!(
             "WITH c AS MATERIALIZED (SELECT c.*, p.checksum, c.amended IS DISTINCT FROM p.amended AS is_outdated,
              CASE WHEN p.database = $1 THEN p.copied_up_to WHEN p.next_database = $1 THEN p.next_copied_up_to END AS known_up_to,

@@ -1,4 +1,8 @@
 //! The search for the highest rate at which everything arrives, and 99% of the written messages within 100 ms.
+//!
+//! A *written message* is one with a body; its recipient answers with a receipt and a read marker. The rate grows by the factor
+//! `GROWTH` until it fails, or shrinks by it until it passes. The search then tries the geometric mean of the highest rate that
+//! has passed and the lowest that has failed, until the two are close enough. A `Row` is one line of the report.
 
 use std::time::Duration;
 
@@ -11,12 +15,14 @@ use crate::load::report::Row;
 /// Marks the row of a search that had to stop early. Its capacity is a lower bound.
 const INCOMPLETE: &str = "INCOMPLETE SEARCH";
 pub const LATENCY_MS: f64 = 100.0;
-/// After this time, messages are read as fast as they are written.
+/// The unmeasured start of each attempt. After it, the load is steady: people read messages as fast as they write them.
 const WARM_UP: Duration = Duration::from_secs(1);
-/// The last read marker is due about a second after the last message. A server that needs much longer has fallen behind.
+/// The limit for an outcome's `tail`: the time from the end of the writing until the last stanza has arrived. The last read
+/// marker is due about a second after the last message. A server that needs much longer has fallen behind.
 const TAIL_MAX: Duration = Duration::from_secs(2);
 /// A larger factor would overload servers so much that they close connections.
 const GROWTH: f64 = 1.5;
+/// The search ends when the lowest failed rate is at most this factor above the highest passed one.
 const PRECISION: f64 = 1.06;
 /// If this rate fails too, the capacity is reported as 0.
 const LOWEST_RATE: u32 = 10;
@@ -93,7 +99,8 @@ pub(super) async fn search(
             Err(error) => break format!("{INCOMPLETE} at {rate}: {error:#}"),
         }
     };
-    // Without CPU times, `--rounds` takes the median of the capacities.
+    // With `--rounds`, the report takes the median by each row's main value, which is its CPU time if it has one. Remove the CPU
+    // times, so that it takes the median of the capacities.
     best.server_us = None;
     best.database_us = None;
     let capacity = f64::from(bounds.passed.unwrap_or_default());
