@@ -1,7 +1,10 @@
 //! Builds a [`View`] from the leader's successive observations.
 //!
-//! The view is the input for membership changes. A member is *steady* while it responds and is caught up, and *barred* if it
-//! lost acknowledged data. `rows` are the members' registrations in the replicated state.
+//! The view is the input for membership changes. An observation shows only one moment, so the builder adds how long each
+//! condition has lasted. A new term discards that history, because this member may not have led in between.
+//!
+//! A member is *steady* while it responds and is caught up, and *barred* if it lost acknowledged data. `rows` are the members'
+//! registrations in the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -26,7 +29,7 @@ pub(crate) struct Observation {
     /// Whether the entry of `membership` has been applied, and is therefore committed.
     pub(crate) committed: bool,
     pub(crate) rows: std::sync::Arc<Members>,
-    /// Each member's matched log index.
+    /// The index up to which each member's log is known to match the leader's.
     pub(crate) matched: BTreeMap<MemberId, Option<u64>>,
     /// The send time of the last message that each member has answered during this leadership.
     pub(crate) answered: BTreeMap<MemberId, Duration>,
@@ -51,8 +54,10 @@ pub(crate) struct Observation {
 pub(crate) struct ViewBuilder {
     term: u64,
     term_started: Duration,
+    /// When each member that is steady now became so.
     steady_since: BTreeMap<MemberId, Duration>,
-    /// When there were last at least six members.
+    /// When at least `MIN_MEMBERS_TO_KEEP_FIVE` (six) members were last present. A cluster with five voters returns to three
+    /// after it has had fewer for some time. The view reports that time as `small_for`.
     last_had_six: Duration,
     /// Samples of the last log index and the total bytes written by then, oldest first.
     log_samples: VecDeque<(u64, u64)>,
@@ -87,7 +92,8 @@ impl ViewBuilder {
             .map(|id| (id, self.member_status(id, sample, rules)));
         let members: BTreeMap<_, _> = members.collect();
         self.steady_since.retain(|id, _| members.contains_key(id));
-        // `formats` holds the lowest and the highest format that a member reads.
+        // A row's `formats` are the lowest and the highest data format that its member reads. The view gets the current format,
+        // and the highest one that all members and this build read.
         let common_format = sample.rows.iter().map(|(_, row)| row.info.formats.1).min();
         let common_format = common_format
             .unwrap_or(sample.format)
@@ -101,6 +107,8 @@ impl ViewBuilder {
             small_for: Duration::ZERO,
             formats: (sample.format, common_format),
         };
+        // `present` counts the members of the Raft membership that respond, and are neither stopping nor being removed. With
+        // zero, they need not have been steady for any time.
         if view.present(Duration::ZERO, rules) >= MIN_MEMBERS_TO_KEEP_FIVE {
             self.last_had_six = sample.now;
         }
@@ -125,6 +133,7 @@ impl ViewBuilder {
         } else if in_membership {
             answered.is_some_and(|at| sample.now.saturating_sub(at) <= ANSWERS_WITHIN)
         } else {
+            // The member is waiting to join, so Raft sends it nothing that it could answer.
             sample.connected.contains(&id)
         };
         let last_heard = if answering {
@@ -153,6 +162,7 @@ impl ViewBuilder {
         }
     }
 
+    /// Whether a member lags by at most `close_entries` entries, or by at most `close_bytes` bytes.
     fn is_caught_up(&self, id: MemberId, sample: &Observation, rules: &Rules) -> bool {
         let Some(matched) = sample.matched.get(&id).copied().flatten() else {
             return false;

@@ -5,6 +5,11 @@
 //!
 //! Each account and each room has an archive, whose `owner` is an `AccountId` in both cases. A `Position` is the number of a row
 //! in one archive, and a `Window` selects the newest rows between two positions, which are excluded.
+//!
+//! The cache has a *summary* of each conversation: the positions of its latest and its unread messages. For each archive it also
+//! records, as `covered`, the newest position (`last`) that these summaries include. All chats share the account's archive, and
+//! each room has its own. An `Update` reads the rows beyond those positions, and `Entries` then combines each summary with the
+//! user's state.
 
 mod cache;
 mod change;
@@ -134,12 +139,13 @@ impl Conversations {
                 }
             }
             for (with, summary) in cache.chats {
-                // Invitations and private messages are archived under a room's address, and outlast the membership.
+                // Invitations and private messages are archived under a room's address, and outlast the membership. They must not
+                // make a local room appear as a chat.
                 if !is_local_room(config, &with, jid) {
                     items.extend(entries.build(with, None, cache.covered.last, summary));
                 }
             }
-            // `place` is the pin and the time. The archive and the position only break ties.
+            // `place` is whether it is pinned, and the time of its latest message. The archive and the position only break ties.
             items.sort_unstable_by_key(|item| Reverse((item.place(), item.owner.0, item.latest)));
             Ok(Listed {
                 items,
@@ -172,7 +178,9 @@ impl Conversations {
             };
             let entry = &membership.entry;
             let subscription = entry.subscription.filter(|one| one.has_messages());
-            // If the user has left the room and then subscribed to it, only messages since that subscription can be unread.
+            // Messages up to `start` are never unread. That is normally where the account's membership or subscription began. If
+            // the user has left the room and not joined it since (`awaits_join`), but has subscribed to it, it is where that
+            // subscription began. `floor` is the newest position that retention has deleted.
             let returned = subscription.filter(|_| states.awaits_join(&membership.jid));
             rooms.push(Room {
                 id: membership.room.id,
@@ -200,8 +208,9 @@ impl Conversations {
         Ok(pages.pop().and_then(|mut page| page.rows.pop()))
     }
 
-    /// Reads the latest message of each conversation as it now reads, or `None` if it has just been deleted or is unavailable.
-    /// The result is shorter than `page` if the messages are too large for one response.
+    /// Reads the latest message of each conversation, or its newest correction if it has one; `shown` is the position of that
+    /// row. An item is `None` if the row has just been deleted or is unavailable. The result is shorter than `page` if the
+    /// messages are too large for one response.
     pub fn latest_messages<'a>(
         &'a self,
         page: &'a [Conversation],
@@ -238,6 +247,7 @@ pub(crate) fn is_local_room(config: &Config, with: &str, account: &str) -> bool 
     })
 }
 
+/// The window that contains only the row at `position`.
 fn window_of(owner: AccountId, position: Position) -> Window {
     Window {
         owner,

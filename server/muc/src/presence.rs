@@ -1,7 +1,13 @@
 //! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: joining, leaving, nickname changes and presence updates.
 //!
 //! An occupant is a nickname with one or more clients of the same account. A nickname's `key` is its normalized form, which
-//! look-alike nicknames share. The `key` of a session (`input.from.key`) is its numeric id.
+//! look-alike nicknames share. The `key` of a session (`input.from.key`) is its numeric id. `occupants.get` takes the former, and
+//! `occupants.of` and `occupants.key_of` the latter.
+//!
+//! An occupant's presence has two *forms*, with and without its real JID, because not everybody may see that. `shown(true)` is
+//! the one with it. The occupant's own clients are left out of its broadcasts, and get a *self-presence* with status 110 instead.
+//! `config.broadcast` has the roles whose presence is broadcast at all. Nothing is sent here: the methods append effects to
+//! `out`, which the room's task carries out in order.
 //!
 //! Status codes: 100 (real JIDs are visible), 110 (the client's own presence), 170 (publicly logged), 201 (room created), 210
 //! (the room changed the nickname), 303 (new nickname), 307 (kicked) and 333 (removed because of an error).
@@ -134,18 +140,20 @@ impl Room {
         let has_changed = old_presence.is_none_or(|old| old != occupant.shown(true));
         if has_changed {
             let details = PresenceDetails::default();
+            // This is for the occupant's other clients. `show_room` has already told the joining one.
             self.send_self_presence(occupant, Some(input.from.key), &details, out);
             if self.config.broadcast.has(occupant.role) {
                 out.broadcast_presence(occupant.both_forms(), occupant);
             }
         }
+        // An admin who joins is sent the membership requests that await approval.
         self.show_requests(occupant, out);
         self.announce_old_nick(old_key, out);
         self.is_new = false;
         Ok(())
     }
 
-    /// Adds a client to the room. `role` applies only if it becomes a new occupant.
+    /// Adds a client to the room, or replaces it if it is there already. `role` applies only if it becomes a new occupant.
     pub(crate) fn add_client(
         &mut self,
         input: &Incoming,
@@ -181,12 +189,14 @@ impl Room {
                 cached_presence: OnceLock::new(),
                 shows_jid,
                 clients: SmallVec::from_iter([client]),
+                // The room numbers its broadcasts in *steps*, and none has announced this occupant yet.
                 joined_step: 0,
                 presence_step: 0,
             });
     }
 
-    /// §7.1: sends a joining client the others' presence, its own presence, the history and the subject.
+    /// §7.1: sends a joining client the others' presence, its own presence, the history and the subject. A full mailbox refuses
+    /// none of them. An `Effect::Show` is left out if the client blocks its sender, and an `Effect::Answer` never is.
     fn show_room(
         &self,
         occupant: &Occupant,
@@ -399,7 +409,7 @@ impl Room {
         self.leave(handle, None, &[333], out);
     }
 
-    /// Broadcasts the departure of a stored occupant who was not readmitted.
+    /// Broadcasts the departure of an occupant who was stored with the room, but was not readmitted when it was loaded again.
     pub(crate) fn announce_not_readmitted(&self, stored: &RoomOccupant, out: &mut Effects) {
         let is_hidden =
             Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
@@ -422,7 +432,8 @@ impl Room {
                 .type_attr("unavailable")
                 .from(from)
                 .append(&x);
-            // If the occupant left before the room was unloaded, only its occupant JID is known.
+            // If the occupant left before the room was unloaded, `stored.jid` is only its occupant JID. The occupant id is
+            // derived from the real JID, and is then left out.
             let has_real_jid = real.bare() != self.jid;
             let gone = if has_real_jid { gone.append(&id) } else { gone };
             out.broadcast(gone.build());

@@ -1,8 +1,13 @@
 //! The model of each person's conversation list: its unread counts, the state of its entries, and the badge.
 //!
-//! A `ValueId` is the number of a test step, so it identifies a message and also serves as a time. Verdicts are ordered
-//! `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false` as `MustNot`.
-//! `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
+//! A `ValueId` is the number of a test step, so it identifies a message and also serves as a time. A `Verdict` says whether
+//! something must, may or must not hold, because the model cannot always tell. Verdicts are ordered `MustNot < May < Must`. `&`
+//! takes the lower and `|` the higher one, with `true` as `Must` and `false` as `MustNot`. `must_if(c)` is `Must` if `c` holds,
+//! and otherwise `May`.
+//!
+//! For the same reason, an unread count is a range. Its lower end counts the messages that are certainly unread, and its upper
+//! end those that may be. A message is read if it precedes the step at which the reader marked the conversation as read or
+//! deleted it, or if the reader has replied since. The *badge* is the sum over the conversations that are not muted.
 
 use std::ops::RangeInclusive;
 
@@ -50,7 +55,9 @@ impl Model {
         all.into_iter().map(|(value, _)| *value).collect()
     }
 
-    /// Whether a message is among those from which the reader's list is computed.
+    /// Whether a message is among those from which the reader's list is computed. A chat message is, if the reader has a stored
+    /// `copy` of it; after a retraction, that is no longer certain. A room's message is, if the room is in the list and the
+    /// reader may read the message in its archive.
     fn is_considered(&self, reader: Person, value: ValueId) -> Verdict {
         let message = &self.messages[&value];
         match message.to {
@@ -59,7 +66,8 @@ impl Model {
         }
     }
 
-    /// Whether a setting made at `step` still applies. The conversation's next message clears it.
+    /// Whether a setting made at `step` still applies. The conversation's next message clears it. So it must apply if there is no
+    /// later message, and must not if a later one is certainly considered, or if it was never made (step 0).
     fn still_applies(&self, reader: Person, chat: Address, step: ValueId) -> Verdict {
         let later = self.messages_after(reader, chat, step);
         let is_ended = |value: &ValueId| self.is_considered(reader, *value) == Must;
@@ -70,16 +78,22 @@ impl Model {
     fn unread(&self, reader: Person, chat: Address) -> RangeInclusive<u64> {
         let settings = self.settings_of(reader, chat);
         let mut start = settings.read.max(settings.deleted);
-        // After the end of a subscription, the room may count as left. Another one then starts the count again.
+        // Only messages after `start` can be unread. Only those after `sure_after` count towards the lower end, and none does if
+        // it is `None`.
         let mut sure_after = Some(0);
         if let Address::Room(id) = chat {
+            // `since` is the step at which the reader's membership or subscription began, and `subscribed` that of the current
+            // subscription, if there is one.
             let standing = self.rooms[id].people[reader];
             start = start.max(standing.since.unwrap_or_default());
+            // After the end of a subscription, the room may count as left, and then has no unread messages. Another subscription
+            // starts the count again.
             if self.accounts[reader].has_subscribed[id] {
                 sure_after = standing.subscribed;
             }
         }
-        // The tombstone of the reader's own correction looks like that of a reply.
+        // A correction is not a reply, but a retracted message leaves a tombstone, and that of the reader's own correction looks
+        // like that of a reply. It may therefore mark the earlier messages as read.
         for (&value, message) in &self.messages {
             let is_own = message.author == reader && message.conversation(reader) == Some(chat);
             if is_own && message.original.is_some() && self.is_considered(reader, value) != Must {
@@ -91,7 +105,8 @@ impl Model {
         for value in self.messages_after(reader, chat, start) {
             let verdict = self.is_considered(reader, value);
             if self.messages[&value].author == reader {
-                // A reply that has been lost since may still mark the earlier messages as read.
+                // A reply marks the earlier messages as read. If it has been lost since, it may still do so or not, so only the
+                // lower end is reset for certain.
                 least = 0;
                 most = if verdict == Must { 0 } else { most };
             } else {
@@ -99,6 +114,7 @@ impl Model {
                 most += u64::from(verdict != MustNot);
             }
         }
+        // The server counts up to 100, and reports at least 1 for a conversation that is marked as unread.
         let is_marked = self.still_applies(reader, chat, settings.marked_unread) != MustNot;
         least.min(100)..=most.max(is_marked.into())
     }
@@ -113,7 +129,8 @@ impl Model {
 }
 
 impl Life<'_> {
-    /// Compares the entries that a host's token reads with the model, and describes the first difference.
+    /// Compares the reader's list, as the HTTP API returns it to a token for the reader's host, with the model. Each of `rows` is
+    /// one entry as JSON. Rooms of other hosts are not compared. Describes the first difference.
     pub fn wrong_entry(&self, reader: Person, rows: &[String]) -> Option<String> {
         let model = &self.model;
         let parse = |row: &String| serde_json::from_str::<Value>(row).ok();

@@ -1,8 +1,16 @@
 //! The bounded queue through which other tasks send stanzas and commands to a session.
 //!
 //! It is a deque behind a lock instead of a channel, so that the session can take everything at once and send many stanzas in one
-//! write. An *owed* message is one that stays stored until a client acknowledges it. If it does not fit, it is left in storage,
-//! and the session reads it from there later.
+//! write. The limit covers the queued bytes, and also those that the session *holds*: it has taken them, but they are not yet
+//! written or acknowledged.
+//!
+//! An *owed* message is one that stays stored until a client acknowledges it; its `debt` is its position in storage. If it does
+//! not fit, it is left in storage, and the session reads it from there later. For other stanzas, their `Origin` decides. A
+//! `Direct` stanza, which somebody has sent to this user, and one from a local `Room` are refused, and the caller deals with
+//! that. A `Copy` that the server has made is dropped; if it is presence or a pubsub notification, the current state is sent
+//! later. A `Push` reports a change to the account, such as a roster push, and losing it ends the session. An `Answer` to the
+//! client's own request always fits. A loss that nothing will repair is recorded as a *gap*, and the session can then no longer
+//! be resumed.
 
 mod delivery;
 mod gap;
@@ -129,7 +137,7 @@ struct Inner {
     must_read_storage: bool,
     /// Whether a message was left in storage since the session last started to read.
     left_since_read_began: bool,
-    /// Moves to `mail.missed` once at most half of the limit is used, so that there is room for the resent stanzas.
+    /// What was dropped. It moves to `mail.missed` once at most half of the limit is used, so that the resent stanzas fit.
     missed: Missed,
     departed: Option<Box<DepartedResources>>,
     /// How long this session has recently made remote senders wait for room.
@@ -143,19 +151,21 @@ impl Inner {
     /// the session must end.
     fn push(&mut self, delivery: Delivery) -> Result<(), Refused> {
         if self.closed {
+            // This fails unless the session is being saved for a restart, and the stanza would otherwise be lost.
             self.admit_late(&delivery)?;
         }
         let cost = delivery.cost_bytes();
-        // A `Push` reports a change to the account, such as a roster push. The higher limit keeps others from crowding it out.
+        // The higher limit keeps stanzas from others from crowding out a push.
         let limit = match delivery.origin {
             Origin::Push => self.limit_bytes.saturating_mul(2),
             Origin::Direct | Origin::Copy | Origin::Room | Origin::Answer => self.limit_bytes,
         };
-        // Answers to the client's own requests always fit. Only a room's archived message has a `position`.
+        // Only a room's archived message has a `position`.
         let fits = delivery.origin == Origin::Answer
             || (self.has_room(cost, limit)
                 && (delivery.position == 0 || self.has_room_for_archived()));
         if !fits {
+            // This records a gap, unless the stanza will be sent again or has no meaning later.
             self.note_dropped(&delivery);
         }
         match (delivery.debt, delivery.origin) {
@@ -173,6 +183,9 @@ impl Inner {
                 self.mail.stanzas.push_back(Queued::Stanza(delivery));
                 Ok(())
             }
+            // A room's stanza for a sleeping session is reported as queued. After an error the room could remove the occupant,
+            // whose device would then get no more push notifications. An archived message gets here only if there is a gap
+            // already.
             _ if self.drops_silently(&delivery) => {
                 self.gap = Some(Gap::Messages);
                 self.refuse();
@@ -259,14 +272,14 @@ pub struct Mailbox {
     waker: AtomicWaker,
     /// Wakes the senders that wait for free space.
     space_freed: Notify,
+    /// Set when `gap` or `missed` changes, so that the session can check for that without taking the lock.
     has_new_gap: AtomicBool,
     /// Set for a federated user or a remote session. Stanzas are then forwarded instead of queued.
     outlet: Option<Arc<dyn Outlet>>,
 }
 
 impl Mailbox {
-    /// An empty mailbox that refuses others' stanzas once `limit_bytes` are queued or held
-    /// unacknowledged.
+    /// An empty mailbox that refuses others' stanzas once `limit_bytes` are queued or held unacknowledged.
     pub fn new(limit_bytes: usize) -> Mailbox {
         let inner = Inner {
             mail: Mail::default(),
@@ -376,7 +389,8 @@ impl Mailbox {
         self.outlet.as_ref()?.home()
     }
 
-    /// The epoch of a remote session ([`Outlet::epoch`]); `None` for a local session.
+    /// The epoch of a remote session ([`Outlet::epoch`]); `None` for a local session. If two members report a session for the
+    /// same client, the one with the higher epoch is current.
     pub fn epoch(&self) -> Option<u64> {
         Some(self.outlet.as_ref()?.epoch())
     }

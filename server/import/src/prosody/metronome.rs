@@ -1,4 +1,7 @@
-//! Reads the stores in which Metronome differs from Prosody: archives, room logs and PEP.
+//! Reads the stores in which Metronome, a fork of Prosody, differs from it: archives, room logs and PEP.
+//!
+//! A `Value` is the Lua data of a store; `list` returns a table's array part, and `named` its entries with text keys. `at` names
+//! the user and host whose data is being read, and the place for messages about it.
 
 use std::collections::HashMap;
 
@@ -25,6 +28,7 @@ impl Reader<'_> {
         }
         match table.get("prefs") {
             Value::Nil => Ok(()),
+            // Besides `default`, the same table maps addresses to `true` (always archive) or `false` (never).
             preferences => self.preferences(at, preferences.get("default"), preferences),
         }
     }
@@ -42,7 +46,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads a node's table, with its items, in the store `pep/USER`. Here `at.user` is the node's name.
+    /// Reads a node's table, with its items, in the store `pep/USER`. The user is part of the store's name, so `at.user` is the
+    /// node's name at first.
     pub(super) fn metronome_node(
         &mut self,
         at: ReadLocation<'_>,
@@ -51,7 +56,9 @@ impl Reader<'_> {
     ) -> Result<(), Error> {
         let (node, user) = (at.user, &directory::decode(encoded_user));
         let at = ReadLocation { user, ..at };
+        // "20" is the node's `max_items` if its configuration has none.
         self.node(at, node, table, "20")?;
+        // `data` maps ids to `<item/>` elements, and `data_id` lists the ids in order.
         let items: HashMap<_, _> = table.get("data").named().collect();
         for id in table.get("data_id").list() {
             let Some((id, item)) = id.text().and_then(|id| Some((id, items.get(id)?))) else {
@@ -62,6 +69,7 @@ impl Reader<'_> {
             });
             match payload {
                 Ok(element) => {
+                    // The item is imported without a time (0) and without a publisher (`with`).
                     let entry = Entry {
                         key: Some(id.to_owned()),
                         at: 0,
@@ -77,7 +85,8 @@ impl Reader<'_> {
     }
 }
 
-/// Rebuilds a message. Metronome stores only some of its parts, not the stanza.
+/// Rebuilds a message. Metronome stores only some of its parts, not the stanza. `peer` is the other party of a chat, or the real
+/// sender of a room's message.
 fn message(entry: &Value, from: &Value, peer: &Value) -> Result<Record, String> {
     let text = |key| entry.get(key).text();
     let mut message = Element::new("message", ns::CLIENT)

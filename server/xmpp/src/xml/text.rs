@@ -29,7 +29,7 @@ pub(crate) struct SpecialBytes {
 
 /// Checks that the input is UTF-8, and has only characters that XML 1.0 §2.2 allows.
 pub(crate) fn check_characters(input: &[u8]) -> Result<SpecialBytes, ParseError> {
-    // Without early exit, so that it vectorises.
+    // The loop has no early exit, so that it vectorises. `seen` is the OR of all bytes, and is below 0x80 for plain ASCII.
     let (mut seen, mut control, mut references, mut brackets) = (0, false, false, false);
     for &byte in input {
         seen |= byte;
@@ -39,7 +39,7 @@ pub(crate) fn check_characters(input: &[u8]) -> Result<SpecialBytes, ParseError>
     }
     if seen >= 0x80 {
         std::str::from_utf8(input).map_err(|_| ParseError::Encoding)?;
-        // U+FFFE and U+FFFF.
+        // U+FFFE and U+FFFF are valid UTF-8, but XML forbids them.
         for at in memchr::memchr_iter(0xef, input) {
             if matches!(input[at..], [0xef, 0xbf, 0xbe | 0xbf, ..]) {
                 return Err(ParseError::NotWellFormed("character not allowed"));
@@ -108,8 +108,9 @@ fn is_in_name(character: char) -> bool {
             | '\u{b7}' | '\u{300}'..='\u{36f}' | '\u{203f}'..='\u{2040}')
 }
 
-/// Decodes the raw text of a validated [`Token::Text`](super::Token::Text). It resolves a reference such as `&amp;`, and converts
-/// line endings to `\n` (XML 1.0 §2.11).
+/// Decodes the raw text of a validated [`Token::Text`](super::Token::Text). Such a token is either a single reference such as
+/// `&amp;`, or text without references, so its first byte tells which. A reference is resolved, and in other text the line
+/// endings are converted to `\n` (XML 1.0 §2.11).
 pub(crate) fn normalise_text(raw: &str) -> Cow<'_, str> {
     if raw.starts_with('&') {
         return resolve(raw).unwrap_or(Cow::Borrowed(raw));
@@ -124,6 +125,8 @@ pub(crate) fn normalise_cdata(raw: &str) -> Cow<'_, str> {
 
 /// Decodes a validated attribute value: resolves references, and converts tabs and line breaks to spaces (XML 1.0 §3.3.3).
 pub(crate) fn normalise_attribute(raw: &str) -> Cow<'_, str> {
+    // quick-xml offers this only for a whole attribute, so the value gets an empty name. The 1 limits the depth of nested
+    // entities, of which the predefined ones have none.
     let attribute = Attribute {
         key: QName(""),
         value: Cow::Borrowed(raw),
@@ -159,6 +162,7 @@ pub fn escape_attribute(out: &mut String, text: &str) {
     });
 }
 
+/// Appends `text` with these replacements. Forbidden control characters, U+FFFE and U+FFFF become U+FFFD.
 fn escape(out: &mut String, text: &str, replacement: impl Fn(u8) -> Option<&'static str>) {
     let mut from = 0;
     for (at, byte) in text.bytes().enumerate() {

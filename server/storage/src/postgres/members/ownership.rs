@@ -4,6 +4,13 @@
 //!
 //! The *founding record* is the row that names the owning cluster. Its members keep renewing a *heartbeat* in the table `meta`.
 //! If the heartbeat stops, a new cluster may replace both.
+//!
+//! A *run* is one process of a member. Each of its connections that may write first takes a shared advisory lock for the run, and
+//! then checks that the run is not *marked* dead in `member_fence`. To *fence* a run is to set that mark, and then terminate the
+//! connections that hold its lock.
+//!
+//! `Repeat` says whether a statement may be retried if its outcome is unknown. Reads may. A conditional write may not: if it had
+//! taken effect, the retry would find its condition false, and wrongly report that nothing was written.
 
 use std::time::Duration;
 
@@ -32,7 +39,7 @@ pub struct DatabaseIdentity {
     pub name: String,
     /// PostgreSQL's system identifier; 0 if it cannot be read.
     pub system: u64,
-    /// 0 if it cannot be read.
+    /// PostgreSQL's timeline, which changes when a standby is promoted; 0 if it cannot be read.
     pub timeline: u32,
 }
 
@@ -115,6 +122,8 @@ impl Ownership for Members {
         new: &OwningCluster,
         founder: u64,
     ) -> Result<bool, Error> {
+        // The first update swaps the heartbeat if both records are unchanged, and locks the founding record. The second replaces
+        // that record only if the first has succeeded.
         let sql = "WITH swapped AS (
                        UPDATE meta SET value = $4 WHERE key = 'cluster_heartbeat' AND value = $2
                        AND EXISTS (SELECT FROM cluster_founding WHERE cluster = $1 FOR UPDATE) RETURNING 1)
@@ -133,6 +142,7 @@ impl Ownership for Members {
 
     async fn identity(&self) -> Result<DatabaseIdentity, Error> {
         let mut lease = self.pool.acquire().await?;
+        // `false`: this commits nothing. If the query fails, `timeline` returns zeros instead of an error.
         let lineage = lease
             .run_with_deadline(false, async |connection: &mut sqlx::PgConnection| {
                 Ok(failover::timeline(connection).await)
@@ -177,7 +187,8 @@ impl Ownership for Members {
         let rows = self
             .rows(Repeat::Always, || sqlx::query(sql).bind(&cluster[..]))
             .await?;
-        // The locks are read after the marks. A connection that takes its lock later sees the mark, and gives up.
+        // A run that is marked dead can still write while a connection holds its lock. The locks are read after the marks, so
+        // none is missed: a connection that takes its lock later sees the mark, and gives up.
         let locks = self
             .rows(Repeat::Always, || sqlx::query(lock::HELD_RUN_KEYS))
             .await?;
