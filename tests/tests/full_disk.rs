@@ -1,4 +1,8 @@
-//! An operator frees space on the full disk of a server with SQLite.
+//! Tests that an operator can free space on the full disk of a server with SQLite.
+//!
+//! A deletion needs disk space too, for the write-ahead log. The server therefore keeps a *reserve*, a file of 64 MiB beside the
+//! database. A command that deletes data first removes this file if the disk is almost full. The server creates it again only
+//! when there is plenty of free space.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};
@@ -10,7 +14,8 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::TIMEOUT;
 
-/// Mounts a file system at `$0`, and writes the script `$1`, which runs the program `$2` in this namespace.
+/// A shell script that mounts a file system at `$0`, and writes a wrapper script to `$1`, which runs the program `$2` in this
+/// mount namespace. It then waits for input, which keeps the namespace alive.
 const HOLDER: &str = r#"set -e
 mkdir -p "$0"
 mount -t tmpfs -o size=160m,mode=700 disk "$0"
@@ -69,6 +74,7 @@ impl Disk {
     }
 }
 
+/// Runs an `eider` command. Its input is a password, for the commands that ask for one.
 async fn eider(server: &Server, line: &str) -> Result<String> {
     let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
     server.command(&arguments, "long-enough\n").await
@@ -76,6 +82,7 @@ async fn eider(server: &Server, line: &str) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn histories_and_accounts_can_be_deleted() -> Result<()> {
+    // `plan` prepares the server without starting it, because the disk must be mounted first.
     let server = Server::plan(Kind::Eider, "")?;
     let disk = Disk::mount(&server)?;
     let history = server.directory.join("history.xml");
@@ -93,12 +100,15 @@ async fn histories_and_accounts_can_be_deleted() -> Result<()> {
     ensure!(cleared.contains("2000"), "{cleared}");
     eider(&server, "user add bert@localhost").await?;
 
+    // That deletion has used up the reserve. Restart with free space, so that the server creates a new one for the next command.
     server.terminate()?;
     fs::remove_file(disk.data.join("filler"))?;
     server.run()?;
     disk.fill().await?;
     eider(&server, "user erase anna@localhost").await?;
 
+    // The last command runs while the server is stopped. SQLite deletes its write-ahead log when the server stops, so the disk
+    // has to be filled a second time.
     server.terminate()?;
     fs::remove_file(disk.data.join("filler"))?;
     server.run()?;

@@ -1,5 +1,8 @@
-//! Tests the web listener: protocol detection, client addresses behind a proxy, and BOSH requests
+//! Tests the web listener: protocol detection, client addresses behind a proxy, SCRAM options for browsers, and BOSH requests
 //! that are repeated, out of order or sent to another member.
+//!
+//! In BOSH (XEP-0124), each HTTP request has a `<body/>` with the session's id, `sid`, and a consecutive request number, `rid`.
+//! Several tests send `<auth/>` with the unknown mechanism `NONE`, because that gets a recognisable answer without an account.
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
@@ -16,8 +19,8 @@ use tokio_rustls::TlsConnector;
 
 const BODY: &str = "<body xmlns='http://jabber.org/protocol/httpbind'";
 
-/// Sends text to the web listener, and reads the reply until it contains `until` or the connection
-/// closes.
+/// Sends text to the web listener over TLS, offering the protocols in `alpn`. Reads the reply until it contains `until` or, if
+/// that is empty, until the connection closes.
 pub async fn web_reply(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Result<String> {
     let tcp = TcpStream::connect((server.address, server.web_port)).await?;
     let mut config = server.tls_config()?;
@@ -37,7 +40,7 @@ pub async fn web_reply(server: &Server, alpn: &[&str], sent: &str, until: &str) 
     }
 }
 
-/// Sends a BOSH request, and returns the response body.
+/// Sends a BOSH request, and returns the response body. `rest` continues the open start tag of `<body`.
 async fn bosh_request(server: &Server, rest: &str) -> Result<String> {
     let body = format!("{BODY}{rest}");
     let request = format!(
@@ -49,7 +52,7 @@ async fn bosh_request(server: &Server, rest: &str) -> Result<String> {
     Ok(body.to_owned())
 }
 
-/// Creates a BOSH session, and returns its ID.
+/// Creates a BOSH session with the `rid` 10, and returns its `sid`.
 async fn open_session(server: &Server) -> Result<String> {
     let attributes =
         " rid='10' to='localhost' wait='5' hold='1' xmlns:x='urn:xmpp:xbosh' x:version='1.0'/>";
@@ -59,6 +62,8 @@ async fn open_session(server: &Server) -> Result<String> {
     Ok(sid.split('\'').next().unwrap_or_default().to_owned())
 }
 
+/// The web port serves both XMPP with direct TLS and HTTP/1.1, whether or not ALPN names the protocol. It refuses a client that
+/// offers only HTTP/2.
 #[tokio::test]
 async fn one_port_sorts_what_connects() -> Result<()> {
     let server = Server::start(Kind::Eider, "[web.headers]\nX-Test = 'set'")?;
@@ -114,6 +119,8 @@ async fn the_public_name_is_in_urls_and_has_a_certificate() -> Result<()> {
     Ok(())
 }
 
+/// The test plays a trusted reverse proxy. An access rule denies 198.51.100.0/24, so the HTTP status shows which address the
+/// server takes for the client's.
 #[tokio::test]
 async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
     let port = free_port()?;
@@ -133,6 +140,8 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
         proxy.read_to_string(&mut answer).await?;
         Ok(answer.get(9..12).unwrap_or_default().to_owned())
     };
+    // Each proxy appends the address that it sees, and a client can forge the earlier entries. So the last address counts, apart
+    // from those of trusted proxies such as 127.0.0.3.
     assert_eq!(
         status("X-Forwarded-For: 198.51.100.7, 192.0.2.7").await?,
         "200"
@@ -145,6 +154,8 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
         status("Forwarded: for=198.51.100.7, for=127.0.0.3").await?,
         "403"
     );
+    // If both headers are present, `X-Forwarded-For` counts unless `http_proxy_header` names the other. A client can forge the
+    // one that its proxy does not set, so `eider check` warns while that option is unset.
     let forged = "X-Forwarded-For: 198.51.100.7\r\nForwarded: for=192.0.2.7";
     assert_eq!(status(forged).await?, "403");
     let warns = || -> Result<bool> {
@@ -157,6 +168,7 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
     server.command(&["reload".to_owned()], "").await?;
     assert_eq!(status(forged).await?, "200");
     assert!(!warns()?);
+    // A listener without TLS serves only trusted proxies.
     server.change_config(&listener(""))?;
     server.command(&["reload".to_owned()], "").await?;
     assert_eq!(
@@ -184,6 +196,7 @@ async fn requests_come_twice_and_out_of_order() -> Result<()> {
             .any(|answer| answer.contains("<invalid-mechanism/>")),
         "{first}{early}"
     );
+    // A repeated request gets the same response again. A `rid` that is too far ahead is an error, as is an unknown `sid`.
     for (number, answer) in [(11, &first), (12, &early)] {
         let again = bosh_request(&server, &format!(" sid='{sid}' rid='{number}'/>")).await?;
         assert_eq!(&again, answer);
@@ -209,6 +222,8 @@ async fn a_request_finds_its_session_at_another_member() -> Result<()> {
     Ok(())
 }
 
+/// A BOSH session counts towards the connection limit of the listener that created it, even between its requests. The limit 0
+/// means none.
 #[tokio::test]
 async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
     let (narrow, wide) = (free_port()?, free_port()?);
@@ -234,7 +249,8 @@ async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
     Ok(())
 }
 
-/// Starts SCRAM, and names the protections that the server offers.
+/// Starts SCRAM, and names the protections that the server offers. "binding" is channel binding, which the `-PLUS` mechanisms
+/// have. "hash" is the downgrade protection of XEP-0474: a hash of the offered mechanisms, in the challenge's attribute `h`.
 async fn scram_protections(server: &Server, transport: Transport) -> Result<Vec<&'static str>> {
     let mut client = Client::connect_by(transport, server, "anna").await?;
     client.open().await?;

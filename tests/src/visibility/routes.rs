@@ -1,6 +1,15 @@
 //! The routes by which somebody can read a value. A new route needs a variant, a request, and its rule in `rules.rs`.
 //!
-//! A *value* is the unique text of a message or profile field. A *topic* is the part of the data that a test step can affect.
+//! The visibility test lets several people take random *steps*, such as sending a message or leaving a room. After each, it reads
+//! as every person, and compares the result with a `Model` of who may see what. A `Life` is one such sequence of steps, and its
+//! `Site` has the servers.
+//!
+//! A *value* is the unique text of a message or profile field. Some routes bring values unasked (`streams`, push notifications
+//! and hooks), and the others need a request (`requests` and `Life::fetch`). A step is taken by `who`, and may concern `whom` or
+//! a `room`. Its *topic* is the part of the data that it can affect, so that the other parts need not be read again.
+//!
+//! A `Person` is an index, and `HOST` has each person's host. The *desk* is a person's main session. `FIRST` lists the first
+//! person of each local host, who also has a second session, the *tablet*.
 
 use std::path::Path;
 
@@ -20,20 +29,25 @@ pub enum Route {
     Delivery,
     /// A chat message for the tablet.
     Carbons,
+    /// A room message that arrives while the reader is in the room.
     Occupant,
     /// The history that a room sends on joining.
     History,
     /// A MUC/Sub event, at once or replayed.
     Subscription,
+    /// A room's notification that the reader was mentioned (XEP-0452).
     Mention,
+    /// Any other stanza, such as presence, an error or a PEP event.
     OtherStanza,
     Push,
+    /// A request to a webhook.
     Hook,
     Archive,
     Search,
     Conversations,
     RoomArchive(RoomId),
     RoomSearch(RoomId),
+    /// A person's vCard.
     Card(Person),
     Pep(Person, Field),
     /// Service discovery of a host's pubsub nodes.
@@ -66,7 +80,8 @@ pub fn pep_node(field: Field) -> &'static str {
     }
 }
 
-/// The route of a stanza that a session got without asking.
+/// The route of a stanza that a session got without asking. `has_joined` means that the person has joined a room in this step, so
+/// that room messages count as history.
 pub fn route_of(stanza: &Node, is_tablet: bool, has_joined: bool) -> Route {
     let text = stanza.to_string();
     match stanza.attr("type") {
@@ -81,9 +96,11 @@ pub fn route_of(stanza: &Node, is_tablet: bool, has_joined: bool) -> Route {
     }
 }
 
-/// The requests by which a person's client or token can find a value of this topic.
+/// The routes to request for `reader` after a step with this topic. Those for messages and profiles are included only if the
+/// model has such values.
 pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTreeSet<Route> {
     let mut routes = BTreeSet::new();
+    // `All` and `AllAndExports` are the last two topics.
     let is_all = topic >= Topic::All;
     let is_party = reader == step.who || reader == step.whom;
     for message in model.messages.values() {
@@ -95,9 +112,12 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
         {
             routes.extend([RoomArchive(room), RoomSearch(room)]);
             routes.extend([Conversations, ApiConversations]);
+            // All people of a host share its API token, so one of them is enough to read a room with it.
             routes.extend(FIRST.contains(&reader).then_some(ApiRoom(room)));
         }
     }
+    // A profile step concerns only the profile of `step.who`. That person's vCard is read for other people's fields too, to check
+    // that none of their values has leaked into it.
     for &Profile { owner, field, .. } in model.profiles.values() {
         routes.extend(match field {
             _ if !is_all && topic != Topic::Profile => vec![],
@@ -108,6 +128,7 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
         });
     }
     routes.extend((topic == Topic::AllAndExports).then_some(Export));
+    // The API and exports need an account on a local host, but no session. All other requests are sent by the reader's client.
     let is_administered = is_local(reader) && model.exists(reader);
     routes.retain(|route| match route {
         ApiArchive | ApiConversations | ApiRoom(_) | Export => is_administered,
@@ -149,6 +170,7 @@ impl Life<'_> {
         };
         let desk = desk.context("the reader is not online")?;
         let mut parts = vec![request(desk, kind, &to, &payload).await?.to_string()];
+        // The results of archive and inbox queries arrive as separate messages before the reply. Move them out of the queue.
         desk.queue.retain(|stanza| {
             let is_result = stanza.children().any(|x| x.ns == MAM || x.ns == INBOX);
             parts.extend(is_result.then(|| stanza.to_string()));

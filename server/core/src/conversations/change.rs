@@ -1,4 +1,11 @@
 //! Changes the state of a conversation, and tells the user's devices. In a cluster, only the account's home does this.
+//!
+//! `States` has an account's choices for all its conversations, by the bare JID of the contact or room (`chat`). They are stored
+//! as three lists in its private XML (XEP-0049): the rooms that the user has left, the mutes, and the other *flags*.
+//!
+//! A conversation is archived, marked unread or deleted only until its next message. Each of these flags therefore stores the
+//! stanza-id of the archive's last row instead of a boolean. The flag lapses once there is a newer message, which then needs no
+//! write to end it. The messages up to a `deleted` id stay hidden.
 
 use std::sync::Arc;
 
@@ -71,7 +78,7 @@ impl Change {
             .with_attr_opt("deleted", self.deletes.then_some("true"))
     }
 
-    /// Whether it refers to the messages that the conversation has now.
+    /// Whether the change refers to the conversation's current messages, so that the caller must supply `Target::last_id`.
     pub fn needs_messages(&self) -> bool {
         self.deletes || self.archived == Some(true) || self.read.is_some()
     }
@@ -80,9 +87,11 @@ impl Change {
         if let Some(mute) = self.mute {
             states.muted.insert(chat.to_owned(), mute);
         }
+        // The value to store in a flag: the last id to set it, and `None` to clear it.
         let last_id_if = |is_set: bool| target.last_id.filter(|_| is_set).map(str::to_owned);
         let flags = states.flags.entry(chat.to_owned()).or_default();
         if let Some(pinned) = self.pinned {
+            // A bookmarked room is pinned in its bookmark. A second pin here would remain after a client has removed that one.
             flags.is_pinned = pinned && !target.is_bookmarked;
         }
         if let Some(archived) = self.archived {
@@ -113,7 +122,7 @@ pub struct Target<'a> {
 pub struct StateWriter {
     accounts: Arc<AccountCache>,
     sessions: Arc<Sessions>,
-    /// Locks that serialise the changes of each account.
+    /// Locks that serialise the changes of each account. Accounts share them by id, so that their number is fixed.
     locks: [tokio::sync::Mutex<()>; 16],
 }
 
@@ -151,7 +160,10 @@ impl StateWriter {
         })
     }
 
-    /// Records the rooms that the user has left and joined. Returns those of the latter that she had left before.
+    /// Records the rooms that the user has left and joined. Returns the joined rooms that the user had left before.
+    ///
+    /// `states.left` lists the rooms that were left and not joined since, newest first. `awaits_join` is true for those in the
+    /// list.
     pub(crate) async fn note_rooms(
         &self,
         account: &BareJid,
@@ -171,7 +183,7 @@ impl StateWriter {
         Ok(returned)
     }
 
-    /// Writes the lists that `edit` changes.
+    /// Reads the account's three lists, applies `edit`, and writes those that have changed. Does nothing if the account is gone.
     async fn update(&self, account: &BareJid, edit: impl FnOnce(&mut States)) -> Result<(), Error> {
         let Some(id) = self.accounts.load(account).await?.map(|known| known.id) else {
             return Ok(());
@@ -179,6 +191,7 @@ impl StateWriter {
         let _guard = self.lock(id).lock().await;
         let storage = self.accounts.storage();
         let mut states = States::read(storage, id).await?;
+        // The lists omit expired mutes. Both versions are built for the same time, so that only `edit` makes them differ.
         let now = eider_base::clock::timestamp();
         let before = states.lists(now);
         edit(&mut states);
@@ -189,6 +202,8 @@ impl StateWriter {
                 let stored = storage
                     .private_set(id, new.ns(), new.name(), &xml, bytes_max)
                     .await;
+                // The account cache has a copy of the lists. It is dropped even after an error, because the write may have
+                // succeeded.
                 self.accounts.forget(account.as_str());
                 stored?;
             }

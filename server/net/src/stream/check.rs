@@ -1,8 +1,17 @@
 //! The checks that logins on a stream and on the account page share: the limits on attempts, the password and the access rules.
 //!
-//! After several failures, an attempt may have to wait for its *turn* (`access/attempts.rs`). A *source* is an external system,
-//! such as LDAP, that checks a host's passwords. A *device password* is an additional password for one device.
-//! A *mark* is a fingerprint of a password, with which `Attempt::repeat_delay` recognizes one that has failed recently.
+//! A check starts an `Attempt` (`begin`), to which the limits of `access/attempts.rs` apply. After several failures, the attempt
+//! may have to wait for its *turn*, which slows down a client that keeps retrying. Once a limit is reached, right and wrong
+//! passwords get the same response. A *mark* is a fingerprint of a password, by which one that has failed recently is recognised.
+//! Such a repetition is delayed, but not counted again.
+//!
+//! Many clients try each SASL mechanism in turn with the same password, which is one *round*. With SCRAM, a client sends only a
+//! *proof* that it knows the password, so each failed proof counts as a wrong password of its own, and the stream keeps it. If
+//! the client then sends a password with PLAIN, the proofs are tested against it. The failures of those that match are
+//! *retracted*, so that one wrong password counts only once.
+//!
+//! A *source* is an external system, such as LDAP, that checks a host's passwords. A *device password* is an additional,
+//! generated password for one device, which this server checks itself.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -45,9 +54,13 @@ impl LoginCheck<'_> {
     /// Checks a password that the client has sent in plain text. Returns the account, which must still pass [`LoginCheck::allow`].
     /// If the password is a device password, also returns its id.
     ///
-    /// A password's *forms* are its Unicode normalizations. The source has no part in a login with a device password, so
-    /// `confirm` checks that it still accepts the account. A password that has failed before, or that the source has not
-    /// accepted, is known to be wrong. It still goes through `verify`, to find the failed SCRAM proofs that were made with it.
+    /// The password is tried as a device password first. The source has no part in such a login, so `confirm` checks that it
+    /// still accepts the account. Any other password is checked by the source or, if there is none, against the account's stored
+    /// keys. A JWT source allows no passwords at all. A password's *forms* are its Unicode normalizations.
+    ///
+    /// A password that has failed before, or that the source has not accepted, is known to be wrong. It still goes through
+    /// `verify`, which finds the failed SCRAM proofs that were made with it. Their failures are retracted, and the password is
+    /// counted instead, unless it was counted when it first failed.
     pub async fn password(
         &mut self,
         password: Password,
@@ -82,7 +95,7 @@ impl LoginCheck<'_> {
             .as_mut()
             .and_then(|attempt| attempt.repeat_delay(mark, Instant::now()));
         match repeat_delay {
-            // This password has failed before. Pause before deriving keys, while the failed SCRAM proofs still count for the limit.
+            // This password has failed before. Pause now, so that the failed SCRAM proofs count towards the limit meanwhile.
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
@@ -106,7 +119,7 @@ impl LoginCheck<'_> {
             return Ok((login, None));
         }
         if let Some(attempt) = self.attempt.as_ref() {
-            // One password counts as one attempt, however many mechanisms tried it.
+            // Each SCRAM proof of this password was counted as a failure, which is identified by its time.
             counted_proof_times
                 .into_iter()
                 .for_each(|at| attempt.retract_failure(at));
@@ -119,8 +132,9 @@ impl LoginCheck<'_> {
         Err(refusal.account(self.account).into())
     }
 
-    /// Checks a password, unless it `is_wrong` already. Returns whether it matches, and the times at which failed SCRAM proofs of
-    /// the same password were counted in this round of mechanisms.
+    /// Checks a password against `keys`, unless it `is_wrong` already. Returns whether it matches, and the times at which this
+    /// round's failed SCRAM proofs of the same password were counted. Deriving keys is slow, so this runs in the queue for
+    /// password checks, which can be overloaded.
     async fn verify(
         &mut self,
         keys: ScramKeys,
@@ -132,8 +146,8 @@ impl LoginCheck<'_> {
             Some((_, stream_attempts)) => stream_attempts.take_proofs(account),
             None => Vec::new(),
         };
-        // A right password costs the same work. Otherwise timing would reveal the result even to a client that has reached the
-        // limit on attempts.
+        // The proofs are tested even if the password is right, so that both cases take the same time. Otherwise timing would
+        // reveal the result to a client that has reached the limit on attempts.
         let checked = self.parts.passwords.run(move || {
             let is_correct = !is_wrong && keys.verify(&password);
             (is_correct, proofs_made_with(&proofs, &password))
@@ -153,7 +167,9 @@ impl LoginCheck<'_> {
                 .text(text)
                 .account(account)
         };
-        // Certificates and tokens cannot be guessed, so the limit on wrong passwords does not apply to them.
+        // Once the limit on attempts is reached, a right password is refused too, or an attacker could simply continue to guess.
+        // This comes first, because the refusals below reveal that the password was right. Certificates and tokens cannot be
+        // guessed, so the limit does not apply to them.
         if !matches!(mechanism, Mechanism::External | Mechanism::Token(_))
             && let Some(attempt) = self.attempt.as_ref()
         {
@@ -224,7 +240,8 @@ impl LoginCheck<'_> {
         Ok(())
     }
 
-    /// Counts a wrong password, and returns how long to delay the failure.
+    /// Counts a wrong password, and returns how long to delay the response. `password` is its mark, or `None` if the mechanism
+    /// has not revealed it. Fails if a limit has been reached.
     pub fn count_wrong(
         &mut self,
         password: Option<Mark>,
@@ -289,6 +306,7 @@ pub fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
     keys_of(&login.credentials, hash)
 }
 
+/// The SCRAM keys for one hash, or `None` if none are stored or their iteration count is invalid.
 pub fn keys_of(credentials: &Credentials, hash: ScramHash) -> Option<ScramKeys> {
     let keys = match hash {
         ScramHash::Sha1 => &credentials.sha1,

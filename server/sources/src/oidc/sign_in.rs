@@ -1,4 +1,10 @@
 //! OpenID Connect Core §3.1: the authorization code flow of the web pages, with PKCE (RFC 7636).
+//!
+//! The browser visits the provider's login page, and returns with a one-time code, which this server redeems for tokens. The
+//! signed *ID token* has *claims* about the user, such as the name and groups. The provider's *userinfo* endpoint can supply
+//! more. The *refresh token* is stored as `Evidence`, with which the server later checks that the user may still log in.
+//!
+//! `Rejected::Fault` is a failure of the provider or its configuration. `Rejected::invalid` refuses only this sign-in.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::rand::SecureRandom;
@@ -15,19 +21,23 @@ use crate::tokens::claim;
 pub struct PendingSignIn {
     /// The host whose provider is asked.
     pub host: String,
-    /// The provider returns this with the code.
+    /// The provider returns this with the code, which shows that this browser began the sign-in.
     pub state: String,
+    /// The provider puts this into the ID token, so that a token from another sign-in cannot be used.
     nonce: String,
+    /// The PKCE secret. The login URL has only its hash, and the code cannot be redeemed without it.
     verifier: String,
 }
 
 impl Oidc {
-    /// Returns the URL of the provider's login page, which sends the browser back to `page`.
+    /// Returns the URL of the provider's login page, which sends the browser back to `page`, and the secrets for
+    /// `finish_sign_in`.
     pub async fn begin_sign_in(
         &self,
         page: &str,
         source: &(dyn SecureRandom + Send + Sync),
     ) -> Result<(String, PendingSignIn), Rejected> {
+        // The provider's published metadata has the addresses of its endpoints.
         let published = self
             .provider
             .issuer
@@ -84,10 +94,13 @@ impl Oidc {
         let tokens = tokens.ok_or_else(|| Rejected::invalid("the provider refused the code"))?;
         let id_token = tokens.id_token.as_deref().unwrap_or_default();
         let claims = provider.verify(id_token, &settings.client_id).await?;
+        // `azp` names the client to which the token was issued. Providers may leave it out.
         let party = claims["azp"].as_str().unwrap_or(&settings.client_id);
         if claims["nonce"] != pending.nonce.as_str() || party != settings.client_id {
             return Err(Rejected::invalid("the ID token is for another sign-in"));
         }
+        // Some providers put the user name (the claim that `name_claim` selects) or the groups only into the userinfo. It is
+        // requested in any case, but a failure matters only if the ID token lacks something that is needed.
         let lacks_name = claim(&claims, &settings.name_claim).is_null();
         let is_needed = lacks_name || claims::lacks_groups(settings, &claims);
         let info = provider
@@ -95,6 +108,8 @@ impl Oidc {
             .await
             .map_err(Rejected::Fault)?;
         let all = claims::merged(claims.clone(), &info)?;
+        // Without a refresh token, the server could never notice that the provider has disabled the user, whose device passwords
+        // would keep working. The failure is recorded, so that `eider check` can report it.
         let Some(token) = tokens.refresh_token else {
             let text =
                 "the provider issued no refresh token; allow `offline_access` for this client";
@@ -102,10 +117,13 @@ impl Oidc {
             provider.usability.record(&failure);
             return failure;
         };
+        // `userinfo_claim` notes whether the userinfo had the user name. Authelia still renews the token of a deleted user, and
+        // only drops the name from the userinfo, so a later check must know whether to expect it.
         let evidence = Evidence::RefreshToken {
             token,
             userinfo_claim: claims::name_claim_in(settings, &info),
         };
+        // The account's name comes from the ID token if that has one. All other details come from the merged claims.
         self.vouched(if lacks_name { &info } else { &claims }, &all, evidence)
     }
 }

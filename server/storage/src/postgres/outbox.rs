@@ -1,4 +1,10 @@
 //! The outbox on PostgreSQL: messages that await a remote server's confirmation, queued per *pair* of local and remote domain.
+//!
+//! A pair is `from` and `to` in Rust, and `host` and `domain` in the table. Each row has a unique sequence number, `seq`, which
+//! rises within its pair. To *clear* a pair means to delete its rows up to a number.
+//!
+//! All changes are part of a `Commit`, a batch that the archive writer stores with a single statement. Each change adds a `WITH`
+//! clause to `builder.parts`, and `builder.add` binds an array and returns its placeholder.
 
 use std::collections::HashMap;
 
@@ -9,7 +15,7 @@ use super::statement::Builder;
 use super::{NOW_US, Postgres, get, scalar};
 use crate::{Commit, Error, Outbox, OutboxCleared, OutboxMessage, Timestamp};
 
-/// The maximum number of pairs in the cache.
+/// The maximum number of pairs in the cache. A full cache is emptied, which only makes the next deletions slower.
 const PAIRS_MAX: usize = 10_000;
 
 /// For each pair, the number up to which its messages were deleted. The next deletion starts there, because PostgreSQL would
@@ -17,7 +23,7 @@ const PAIRS_MAX: usize = 10_000;
 #[derive(Default)]
 pub(super) struct ClearedCache {
     pairs: HashMap<(String, String), i64>,
-    /// The highest number issued. Later rows are above it, even if a pair was cleared up to a higher number.
+    /// The highest number among the rows of the batches recorded so far. Later rows have higher numbers.
     last_issued: i64,
 }
 
@@ -33,6 +39,8 @@ impl ClearedCache {
             if self.pairs.len() >= PAIRS_MAX {
                 self.pairs.clear();
             }
+            // A caller may clear up to a number that no row has reached yet. Caching that number would make later deletions skip
+            // the rows that are added below it, so the cached number is at most `last_issued`. It also never decreases.
             let up_to = pair
                 .up_to
                 .min(self.last_issued)
@@ -45,7 +53,7 @@ impl ClearedCache {
     }
 }
 
-/// Adds a batch's outbox changes to its statement.
+/// Adds a batch's outbox changes to its statement: the cleared ranges, the removals of single rows, and the new rows.
 pub(super) fn add(
     builder: &mut Builder,
     batch: &Commit,
@@ -128,6 +136,8 @@ impl Outbox for Postgres {
         limit: u32,
         bytes_max: u64,
     ) -> Result<Vec<OutboxMessage>, Error> {
+        // `s` finds the sizes of the next rows, and `f` adds their running total. Only the rows within `bytes_max` are then read.
+        // The first is always included, so that a large message cannot block the queue.
         let sql = "SELECT o.seq, o.at, o.bytes FROM
                    (SELECT seq, sum(size) OVER (ORDER BY seq) AS total, row_number() OVER (ORDER BY seq) AS number FROM
                     (SELECT seq, octet_length(bytes)::bigint AS size FROM outbox
@@ -152,6 +162,8 @@ impl Outbox for Postgres {
     }
 
     async fn outbox_last(&self) -> Result<i64, Error> {
+        // New rows are numbered above this result. Cleared rows leave no trace, so the time in microseconds serves as a bound for
+        // the numbers that they had.
         let sql = format!("SELECT greatest((SELECT max(seq) FROM outbox), {NOW_US})");
         let row = self.optional(sqlx::query(AssertSqlSafe(sql))).await?;
         Ok(scalar(row)?.unwrap_or(0))

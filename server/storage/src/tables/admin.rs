@@ -1,7 +1,15 @@
-//! The tables that administrators use.
+//! Declares the tables that administrators use: their columns, and whose data they hold. The first `key` columns form the primary
+//! key.
 //!
-//! When an account is removed, `Removed` rows are deleted. `Kept` rows outlast even its erasure, for the given reason. When a
-//! host is erased, its rows are found by a `Column`, deleted `ByCode` in the named file, or stay.
+//! `account` lists the rows that concern an account, where `Address` names a column with its JID. `Removed` rows are deleted when
+//! the account is removed. `Kept` rows outlast even its *erasure*, which otherwise also deletes what other rows record about it.
+//! The reason is given with them: `EVIDENCE` is kept for its retention period, and `WAITING` rows have yet to be sent. An empty
+//! list means that the table holds no personal data.
+//!
+//! `host` says what an erasure of a host does. Its rows are found by the host's name in a `Column`, are deleted `ByCode` in the
+//! named file, or stay for the given reason. `Nothing` means that no row belongs to a host.
+//!
+//! `export` says whether `eider export` writes an account's rows and, if not, why.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;

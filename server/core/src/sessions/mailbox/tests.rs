@@ -1,4 +1,15 @@
 //! Tests of a full mailbox: which stanzas are left in storage, dropped, remembered and sent again.
+//!
+//! A stanza that does not fit is treated according to the kind of its `Delivery`. A `direct` stanza is refused, unless it is
+//! *owed*: it has a delivery debt, and so stays stored until a client acknowledges it. The mailbox then returns `Refused::Owed`,
+//! and queues one `Queued::Owed` marker for consecutive messages, at which the session reads them from storage.
+//!
+//! A `copy`, such as presence, a carbon or a pubsub event, is dropped. The mailbox reports lost presence and events as `Missed`
+//! once it is half empty, so that the current state can be sent again. It also remembers the *departed* resources, whose
+//! unavailable presence was dropped. Beyond `DEPARTED_MAX` of them, it only counts them as `unlisted`.
+//!
+//! An `answer` replies to the session's own request, and a `push` reports a change to its account. A *control* is a command to
+//! the session. *Pacing* makes a remote sender wait for room, so that a burst of stanzas is not dropped.
 
 use std::task::Waker;
 
@@ -14,6 +25,7 @@ fn message_of_size(body: usize) -> Stanza {
     Stanza::parse_stored(Bytes::from(xml)).expect("well-formed")
 }
 
+/// An owed message at this archive position. Two of them fit into the mailbox.
 fn stored_message(position: i64) -> Delivery {
     Delivery {
         debt: Some(position),
@@ -51,7 +63,8 @@ fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
         })
         .collect();
     assert_eq!(positions, [None, None, Some(3), None]);
-    // There is room again, but new messages must not overtake those that were left in storage.
+    // There is room again, but new messages must not overtake those that were left in storage. They are left there too, until the
+    // session finishes a read of the storage during which no more have arrived.
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
     assert_eq!(mailbox.push(stored_message(5)), Err(Refused::Owed));
     mailbox.begin_owed_read();
@@ -96,6 +109,7 @@ fn copy_of(xml: &str) -> Delivery {
     Delivery::copy(Stanza::parse_stored(Bytes::from(xml.to_owned())).expect("well-formed"))
 }
 
+/// A mailbox that is closed for a restart still accepts stanzas that would be lost, and the final `close` returns them.
 #[test]
 fn a_pep_event_for_a_saved_session_is_kept() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
@@ -142,14 +156,17 @@ fn dropped_presence_and_events_are_known_when_there_is_room() {
     };
     assert_eq!(from(mailbox.take_departed()), ["a@b/0"]);
     assert_eq!(mailbox.take_departed(), DepartedResources::default());
+    // Fill the mailbox again, and drop three more departures than it can list.
     take(&mailbox, LIMIT_BYTES);
     for number in 0..DEPARTED_MAX + 3 {
         assert_eq!(mailbox.push(unavailable_from(number)), Err(Refused::Full));
     }
     take(&mailbox, 0);
+    // A newer presence from a listed resource replaces its dropped one, so that resource leaves the list.
     assert_eq!(mailbox.push(copy_of("<presence from='a@b/0'/>")), Ok(()));
     let taken = mailbox.take_departed();
     assert_eq!((taken.from.len(), taken.unlisted), (DEPARTED_MAX - 1, 3));
+    // Taking the list empties it. The count stays until the client's view of presence has been corrected.
     assert_eq!(mailbox.take_departed().unlisted, 3, "until they are told");
     mailbox.clear_unlisted_departed(3);
     assert_eq!(mailbox.take_departed(), DepartedResources::default());
@@ -193,7 +210,8 @@ async fn half_empty_completes_when_the_client_has_acknowledged_enough() {
     waiting.await.expect("no panic");
 }
 
-/// A session may delay senders by 30 seconds within 120. A wait that times out uses up all 30.
+/// A session may delay senders by 30 seconds within a window of 120. A wait that times out, because the client reads nothing,
+/// uses up all 30 at once.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_delays_a_burst_once() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
@@ -206,6 +224,7 @@ async fn a_client_that_does_not_read_delays_a_burst_once() {
     assert!(mailbox.needs_pacing(1));
 }
 
+/// Ten waits of three seconds each use up the same 30 seconds.
 #[tokio::test(start_paused = true)]
 async fn a_slow_client_delays_bursts_for_a_limited_time() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
