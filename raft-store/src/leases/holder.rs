@@ -1,6 +1,11 @@
 //! Derives the state of this run's lease from its granted renewals. Does no I/O; times come from the member's clock.
 //!
-//! A *run* is one process of a member. It may use its lease for `LEASE - LEASE_MARGIN` (5.5 s) after sending a renewal.
+//! A *run* is one process of a member. The leader counts a lease from when it receives a renewal. The run cannot know that time,
+//! so it counts from the sending, which is earlier. It also subtracts a margin for clock drift, and may therefore use its lease
+//! for `LEASE - LEASE_MARGIN` (5.5 s) after sending a renewal.
+//!
+//! A run may agree to be declared dead sooner, after its *failure timeout*. It must then stop using the lease `SUSPEND_EARLY`
+//! (1 s) before that timeout expires. For the rest of the 5.5 s, the lease is *suspended*, and a grant can still restore it.
 
 use std::time::Duration;
 
@@ -25,12 +30,14 @@ pub enum Lease {
 pub(super) struct Holder {
     /// The state without regard to the failure timeout, so never `Suspended`.
     lease: Lease,
-    /// How long before its expiry the lease is suspended.
+    /// How long before its expiry the lease is suspended. It is zero without a failure timeout.
     suspension: Duration,
 }
 
 impl Holder {
     pub(super) fn new(failure_timeout: Option<Duration>) -> Self {
+        // After a renewal is sent, the lease expires at `LEASE - LEASE_MARGIN`, and is suspended at `time - SUSPEND_EARLY`. This
+        // is the difference between the two.
         let suspension = failure_timeout.map(|time| LEASE - LEASE_MARGIN + SUSPEND_EARLY - time);
         Self {
             lease: Lease::Awaited,
@@ -55,6 +62,7 @@ impl Holder {
 
     /// Records the grant of a renewal that was sent at `sent`. A grant that has already expired is ignored.
     pub(super) fn granted(&mut self, sent: Duration, now: Duration) {
+        // Observe any expiry first, so that a late grant cannot revive a lease that has run out.
         self.at(now);
         let until = sent + LEASE - LEASE_MARGIN;
         if until > now {
@@ -62,8 +70,9 @@ impl Holder {
         }
     }
 
-    /// Extends the leader's own lease, after a quorum acknowledged a message sent at `sent`. Unlike a grant, this also
-    /// extends a lease whose expiry has not been observed yet.
+    /// Extends the leader's own lease, after a quorum acknowledged a message sent at `sent`. Unlike a grant, this also extends a
+    /// lease that has run out, provided that `at` has not reported it as lost yet. That is safe, because only the leader declares
+    /// a run dead, and the caller has checked that this run still leads and is live.
     pub(super) fn confirmed_by_quorum(&mut self, sent: Duration, now: Duration) {
         match self.lease {
             Lease::Awaited => self.granted(sent, now),

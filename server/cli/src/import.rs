@@ -113,6 +113,8 @@ fn read(global: &Global, config: &Config, import: &Import) -> Result<Staging, Fa
         staging.next_source();
         read_source(global, import, recognised, &mut staging)?;
     }
+    // If a host's users are in an account source such as LDAP, the old server may have their data but no accounts. Data without
+    // an account would be skipped, so add the missing ones, except for the names that the host keeps out of its source.
     for host in config
         .hosts
         .iter()
@@ -156,6 +158,7 @@ fn read_source(
         source.progress.clone(),
     );
     std::thread::scope(|scope| {
+        // Nothing is sent on this channel. Dropping `_reading` when the read returns ends the thread that draws the bar.
         let (_reading, finished) = mpsc::channel::<()>();
         scope.spawn(move || {
             while finished.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {

@@ -6,6 +6,10 @@
 //!
 //! A `position` is that of a message in the room's archive, and a `step` is the sequence number of a broadcast, archived or not.
 //! A *turn* is a permit to use the database. A *slot* is a group of rooms, accounts or remote domains that move together.
+//!
+//! The room keeps a `DeliveryState` for each client. A `Live` client gets each broadcast as it happens. An `Inactive` one
+//! (XEP-0352) gets the joins and leaves since its step later. One that is `Behind` has to catch up from its position and step: it
+//! gets messages from the archive, and other broadcasts from the room's *notes*, which are copies in memory.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,9 +56,10 @@ impl Room {
         }
         let nick = address.resource().unwrap_or_default();
         let key = nick::key(nick).unwrap_or_default();
-        // Contact policies were not checked for an occupant without a session.
+        // An occupant's contact policy is not checked while it has no session, so have all checked before the next stanza.
         self.policies_checked = None;
-        // The client's previous delivery state, or `None` if the room has no record of it.
+        // Put the new session in the place of the client with the same full JID. The result is that client's delivery state, or
+        // `None` if the room has no record of it.
         let previous_state = self.occupants.replace(&key, session);
         if previous_state.is_none()
             && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
@@ -62,6 +67,7 @@ impl Room {
             out.send(session, not_joined_presence(Some(address)));
             return out;
         }
+        // The report has only the position. The step up to which the client has everything comes from the room's own record.
         let live = self.live_position();
         let step = match previous_state {
             Some(
@@ -69,7 +75,8 @@ impl Room {
             ) => step,
             Some(DeliveryState::Live) | None => live.step,
         };
-        // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
+        // Broadcasts that were in transit to the previous home may be lost. Go back to the *settled* step, which is so old that
+        // everything before it has arrived. Duplicates of the later broadcasts are harmless.
         let step = step.min(self.notes.settled_step());
         // Missed messages are sent at once. Missed joins and leaves wait while the client is inactive (XEP-0352).
         if position < live.position || (step < live.step && session.is_awake()) {
@@ -103,9 +110,10 @@ impl Room {
             from: session.clone(),
             stanza: presence.addressed(&session.full, address),
         };
+        // The role that a moderator had given to this user, if the room has kept one.
         let role = self.take_granted(&session.bare);
         self.add_client(&input, address.resource().unwrap_or_default(), key, role);
-        // Marks the new client as having rejoined.
+        // The client already has this session. The call only sets its `has_rejoined`.
         self.occupants.replace(key, session);
         if let Some(role) = self.occupants.get(key).map(|other| other.role) {
             self.announce_presence(key, role, None, out);
@@ -115,7 +123,8 @@ impl Room {
 }
 
 impl Task {
-    /// Whether a job is a session's report to a room that is not loaded. After a failover, thousands of rooms get one at once.
+    /// Whether a job is a session's report to a room that is not loaded and has no message waiting for its commit. After a
+    /// failover, thousands of rooms get one at once, so they must take turns at the database.
     pub(crate) fn must_wait_to_load(&self, job: &Job) -> bool {
         matches!(
             (&job.work, &self.state),
@@ -142,6 +151,7 @@ impl Task {
             match job {
                 Some(job) if !matches!(job.work, Work::Close) => jobs.push(job),
                 close => {
+                    // The wait is over. A request to close is left for the task to handle after the collected jobs.
                     self.deferred_job = close;
                     break;
                 }
@@ -168,12 +178,14 @@ impl Task {
         position: i64,
     ) -> Effects {
         if address.is_bare() {
+            // A *follower* is the session of a subscriber (MUC/Sub), which gets the room's events without being an occupant.
             self.add_follower(session, position);
             return Effects::default();
         }
         if self.is_outdated(session, address) {
             return Effects::default();
         }
+        // The report can change the occupant list, so schedule a write of it.
         self.schedule_store();
         // After the window, an unknown session is one that was removed from the room while it had no home.
         let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW

@@ -1,6 +1,9 @@
 //! Network delay between members, and between them and the database.
 //!
 //! Their connections are redirected through proxies, because not every kernel has netem.
+//!
+//! Each member runs in its own network namespace. Its traffic passes through the namespace of this process, which has the address
+//! `DATABASE`. The proxies listen on that address too, and an iptables rule sends the members' connections to them.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -87,12 +90,15 @@ impl Proxies {
             .redirect(dialled.into(), target.into(), is_on)
             .await?;
         block_in_place(|| {
+            // Despite its name, `kill` also starts the members again.
             members::kill(cluster, &cluster.running())?;
             cluster.await_balanced()
         })?;
         Ok(proxies)
     }
 
+    /// Starts a proxy that takes the members' connections to `dialled`, and connects each to `target`. The two may be equal: the
+    /// chain PREROUTING sees only incoming packets, so the proxy's own connections are not redirected.
     async fn redirect(
         &mut self,
         dialled: SocketAddr,
@@ -118,7 +124,8 @@ impl Proxies {
         self.delays_database.store(database, Ordering::Relaxed);
     }
 
-    /// Under the delay no member may exit, and one that is killed must be replaced and start again. Returns `times`.
+    /// Turns the delay on and off `times` times. While it is on, no member may exit by itself. One member is then killed: the
+    /// others must take over, and it must start again. Returns `times`.
     pub async fn delay(
         &self,
         cluster: &Cluster,
@@ -200,6 +207,8 @@ async fn proxy_connection(from: TcpStream, target: SocketAddr, is_on: Arc<Atomic
     tokio::join!(copy(from.0, to.1, &is_on), copy(to.0, from.1, &is_on));
 }
 
+/// Copies one direction of a connection. Reading continues while earlier chunks wait for their time, so the delay of one chunk is
+/// not added to that of the next.
 async fn copy(mut source: OwnedReadHalf, mut sink: OwnedWriteHalf, is_on: &AtomicBool) {
     let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
     let read = async move {

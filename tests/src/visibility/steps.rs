@@ -5,7 +5,13 @@
 //! 3. It makes the request, and compares the outcome with the model's verdict.
 //! 4. It updates the model if the request has succeeded.
 //!
-//! A *life* is one random sequence of steps, and its *story* is the readable log that a failure prints.
+//! A *life* is one random sequence of steps by a fixed set of people, and its *story* is the readable log that a failure prints.
+//! The *model* is the test's own record of the state, from which it predicts what is allowed and who may see what. After each
+//! step, the test reads the step's *topic*, the part of the data that the step can affect, and compares it with the model.
+//! *Shrinking* replays a failed life with fewer steps, so a step can come up in a state for which it was not drawn.
+//!
+//! A `Person` and a `RoomId` are indexes into the fixed lists of people and rooms. `FIRST` has the first person of each local
+//! host, and `ROOM_HOST` the host of each room.
 
 /// Ends the step unless the condition holds.
 macro_rules! require {
@@ -29,6 +35,7 @@ pub struct Kind {
     /// How often it is drawn, relative to the others.
     pub weight: usize,
     topic: Topic,
+    /// The function that takes a step of this kind.
     pub take: for<'a> fn(&'a mut Life<'_>, Step) -> LocalBoxFuture<'a, Result<()>>,
 }
 
@@ -57,7 +64,7 @@ pub static KINDS: &[Kind] = kinds![
     profiles::node 2 Profile,
 ];
 
-/// The kinds that every life has.
+/// The kinds that every life has. Most lives leave out some of the others, so that the remaining ones meet more often.
 pub const BASIC: [&str; 9] = [
     "login",
     "logout",
@@ -69,10 +76,11 @@ pub const BASIC: [&str; 9] = [
     "say",
     "chat",
 ];
-/// The kinds after which a queued push notification must still be sent.
+/// The kinds after which a queued push notification must still be sent. Any other kind may replace or cancel it.
 pub const KEEPS_PUSH_QUEUE: [&str; 4] = ["login", "logout", "chat", "say"];
 
-/// What is read after a step: the archives of `who` and `whom`, its room, the profile of `who`, or everything.
+/// What is read after a step. `Chat` is the archives of `who` and `whom`, `Room` the step's room, and `Profile` the profile of
+/// `who`. `All` is everything except the accounts' exports, which are read only at the end of a life.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 pub enum Topic {
     Nothing,
@@ -83,7 +91,8 @@ pub enum Topic {
     AllAndExports,
 }
 
-/// A step that only an administrator can take uses the API instead of a client.
+/// How a step is taken: by the person's client, or by an administrator through the HTTP API or the command line. If only an
+/// administrator can take a step, `Client` means the API.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Via {
     Client,
@@ -117,6 +126,7 @@ impl Step {
             who: below(PEOPLE),
             whom: below(PEOPLE),
             room: below(ROOMS),
+            // Of eight steps, one uses a command, two the API, and five a client.
             via: [Via::Command, Via::Api, Via::Api, Via::Client][below(8).min(3)],
             on: below(3) > 0,
             // Divisible by 1 to 8, so that `choose` is uniform for up to eight options.
@@ -149,6 +159,7 @@ pub fn opening(random: &Seeded) -> [Step; 2] {
 /// A life ends with a message to each room that mentions everybody, and with everybody fetching their offline messages.
 pub fn closing(random: &Seeded) -> impl Iterator<Item = Step> {
     let say = |room: RoomId| Step::named("say", FIRST[ROOM_HOST[room] as usize], room, random);
+    // Through the API, a message can be sent even if its author is offline. `on` makes it mention everybody.
     let via = Via::Api;
     let on = true;
     let messages = (0..ROOMS).map(say).map(move |say| Step { via, on, ..say });

@@ -2,6 +2,9 @@
 //!
 //! A *window* stores the results of the recent proposals (writes) of one member process, by sequence number, so that a resend is
 //! not applied twice. Numbers below its *floor* are *stale*: their results are forgotten.
+//!
+//! `raise` lifts the floor explicitly. `insert` lifts it as far as two limits require: the window spans at most `window_results`
+//! sequence numbers, and its results cover at most `window_writes` writes. The result of a batch covers up to `batch_writes`.
 
 use super::*;
 use crate::state::test_random::Random;
@@ -18,7 +21,7 @@ fn batch(revision: u64, writes: usize) -> Outcome {
     Outcome::Batch(vec![outcome; writes].into())
 }
 
-/// A new window built from the same results.
+/// A new window built from the same results. Its hash must equal the one that `window` has updated with each change.
 fn rebuilt(window: &Window, limits: &Limits) -> Window {
     let mut other = Window::new(window.member, window.floor);
     for (sequence, outcome) in window.results() {
@@ -37,6 +40,7 @@ fn a_window_keeps_the_results_from_its_floor_on() {
             ..Limits::format_1()
         };
         let mut window = Window::new(MemberId(1), 1);
+        // The model is a plain map that applies the same limits. Some of the random numbers are below the floor.
         let (mut model, mut floor) = (BTreeMap::new(), 1);
         for at in 0..400 {
             let sequence = (floor + random.below(30)).saturating_sub(5);
@@ -86,6 +90,8 @@ fn far_jumps_are_cheap_and_right() {
     window.insert(RUN, u64::MAX - 1, written(2), &limits);
     assert_eq!(window.known(5), Known::Stale);
     assert_eq!(window.known(u64::MAX - 1), Known::Stored(&written(2)));
+    // `results` has an entry for each number from the floor on, even without a result. The jump must not allocate more of them
+    // than `window_results`, which is 4,096.
     assert_eq!(window.results.len(), 4096);
     window.raise(RUN, u64::MAX);
     assert_eq!(window.known(u64::MAX - 1), Known::Stale);
@@ -96,7 +102,7 @@ fn far_jumps_are_cheap_and_right() {
     assert!(window.results().eq([(u64::MAX, &written(3))]));
 }
 
-/// No result is ever released, and every batch has the maximum size.
+/// Every batch has the maximum size, and `raise` is never called, so only `window_writes` limits the window's memory.
 #[test]
 fn results_of_large_batches_are_few() {
     let limits = Limits::format_1();
@@ -106,8 +112,11 @@ fn results_of_large_batches_are_few() {
     }
     let kept = limits.window_writes / limits.batch_writes;
     assert_eq!(window.results().count(), kept);
+    // `window_writes` limits the memory only as long as the result of each write stays this small.
     assert_eq!(size_of::<WriteOutcome>(), 16);
-    // A late result that does not fit is dropped at once, and its sequence number becomes stale.
+    // A late result that does not fit is dropped at once, and its sequence number becomes stale. `nearly_full` lacks the batch at
+    // its floor, and has one single write instead. When that batch arrives, the window is one write over the limit. It drops its
+    // lowest result, which is the batch itself.
     let delayed_sequence = window.floor();
     let mut nearly_full = Window::new(MemberId(1), delayed_sequence);
     for (sequence, outcome) in window.results().skip(1) {
@@ -157,6 +166,7 @@ fn outcomes_round_trip() {
             assert!(Outcome::decode(&mut Reader::new(&bytes[..cut])).is_err());
         }
     }
+    // 4 is not a kind of outcome. 2 means a single write, but 7 is not a result of one.
     for unknown in [[4, 0], [2, 7]] {
         assert!(Outcome::decode(&mut Reader::new(&unknown)).is_err());
     }

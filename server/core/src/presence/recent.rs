@@ -3,6 +3,9 @@
 //! The recipient's cluster member (its home) accepts a presence before copying it to the session's backup on another member (its
 //! mirror). If the home fails in between, the recipient resumes its session without that presence. So each member remembers which
 //! of its sessions have recently changed their presence, and sends their current state again to the contacts on a failed member.
+//!
+//! A session's `Privacy` says to whom it shows its presence; `None` hides it from nobody. A *slot* is a group of accounts that
+//! have the same home.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,7 +36,8 @@ pub(super) struct Recent(Mutex<Changes>);
 
 #[derive(Default)]
 struct Changes {
-    /// For each session: its account, the time of the change, and the privacy state that decided who was sent it.
+    /// For each session: its account, the time of the change, and the privacy state that says who could see the session then. If
+    /// the change was to that state itself, this is the state from before.
     by_session: HashMap<Jid, (AccountId, Instant, Option<Arc<Privacy>>)>,
     swept_at: Option<Instant>,
 }
@@ -88,19 +92,22 @@ impl Presence {
             if own.cache.as_ref().is_none_or(|cached| cached.id != account) {
                 continue;
             }
+            // Only the contacts that are subscribed to the account's presence (`from`) get it.
             for contact in own.contacts.iter().filter(|contact| contact.state.from()) {
                 let slot = peers.slot(contact.jid.as_str());
                 let address = contact.jid.to_jid();
+                // Skip contacts whose home has not failed, those on remote servers or components, and blocked ones.
                 if !slots.contains(&slot)
                     || self.remote_domains.has(&address)
                     || own.blocks(&address)
                 {
                     continue;
                 }
+                // While many messages between members are unanswered, send at a limited rate.
                 if peers.is_busy() {
                     self.outages.pace().await;
                 }
-                // Under the account's lock, so that it overtakes no newer presence.
+                // Read and send the presence under the account's lock, so that it cannot arrive after a newer one.
                 self.sessions.with(jid.bare_str(), |entry| {
                     let session = entry.and_then(|entry| entry.find(jid.resource()?));
                     let current = session.filter(|session| session.shows_to(&address));
@@ -108,6 +115,9 @@ impl Presence {
                     let was_shown = privacy
                         .as_ref()
                         .is_none_or(|privacy| privacy.shows(&jid, &address));
+                    // A contact who can see the session now gets its presence. One who could see it only before gets unavailable
+                    // presence, and any other must learn nothing. If the account has moved to another member, this one no longer
+                    // knows the session's state, and sends nothing.
                     if (was_shown || current.is_some()) && self.is_served(&jid) {
                         let stanza = current.unwrap_or_else(|| unavailable_of(&jid));
                         let to = contact.jid.clone();

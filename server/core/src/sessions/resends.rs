@@ -10,6 +10,12 @@
 //!
 //! A session is *lost* if it ended uncleanly. `failed` is always the lineage that a stream failed to resume, newest first. A
 //! *resend key* is the stored digest of a message that its account does not archive; it is compared like an archived message.
+//!
+//! Each session has a `Watch`. It starts as `No` or `Suspect`, becomes a `Window` when the recent messages have been loaded, and
+//! returns to `No` when the period for comparisons is over. The server-wide `Suspects` decide how it starts.
+//!
+//! A `Resumable` identifies a session by a digest of its full JID and by its start, `since`. Messages are compared by digests
+//! too: a `Sent` holds those of an earlier message, a `Fingerprint` those of a new one, and a `Key` is one such digest.
 
 pub mod federation;
 mod fingerprint;
@@ -124,7 +130,8 @@ impl Watch {
         let is_over = match self {
             Watch::No => return,
             Watch::Suspect(suspicion) => suspicion.is_over(now),
-            // An empty window is kept until then too, because messages to rooms are in the rooms' archives.
+            // Even an empty window is kept until the period ends. A message to a room is compared with the room's archive, and
+            // `suspects` must still report it.
             Watch::Window(window) => window.suspicion.is_over(now),
         };
         if is_over {
@@ -159,11 +166,11 @@ impl Suspicion {
     }
 }
 
-/// An account's recently sent messages. Each matches at most one duplicate.
+/// An account's recently sent messages. Each is removed when it matches, so it suppresses at most one duplicate.
 #[derive(Debug)]
 pub struct Window {
     sent: Vec<Sent>,
-    /// The keys of all messages that were ever in `sent`.
+    /// The keys of all messages that were ever in `sent`. A new message that has none of these keys cannot match.
     keys: HashSet<Key>,
     suspicion: Suspicion,
 }
@@ -253,6 +260,7 @@ impl Suspects {
         // The lineage counts only if its newest session was lost. Without it, messages are compared by origin-id alone.
         match newest {
             None => failed.clear(),
+            // The session has lasted long enough for its client to get the acknowledgements for its predecessors' messages.
             Some(newest) if newest.since < time.minus_seconds(LINEAGE_MAX_AGE.as_secs()) => {
                 failed.truncate(1);
             }
@@ -309,8 +317,9 @@ impl Resends {
         self.suspects.lock().watch(account, failed, now, time)
     }
 
-    /// Like [`Resends::watch`], for a restored session. `lineage` is from its id, so the session itself comes first. Its messages
-    /// are compared only if it had just begun, because its client may not have resent anything yet.
+    /// Like [`Resends::watch`], for a restored session. `lineage` is from its id, so the session itself comes first, followed by
+    /// those that its stream had failed to resume. If the session began less than `CHECK_PERIOD` ago, its client may not have
+    /// resent their messages yet, so the comparison starts again. An older session needs none.
     pub fn watch_saved(
         &self,
         account: AccountId,
@@ -347,7 +356,7 @@ impl Resends {
         mut suspicion: Suspicion,
     ) -> Result<Watch, eider_storage::Error> {
         let mut sent = self.read_archived(account, &suspicion).await?;
-        // No time limit is needed, because there are few keys and old ones are deleted.
+        // `Timestamp(0)` sets no limit on the keys' age. None is needed, because there are few keys and old ones are deleted.
         let keys = self
             .storage
             .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0))
