@@ -1,7 +1,11 @@
 //! The leader's lease duties: granting renewals, declaring silent runs (member processes) dead, and removing their keys.
 //!
-//! An `Incarnation` identifies a run by the index of the log entry that registered it. The keys that a dead run owned are
-//! *orphaned*. The `ledger` records when each run last renewed. A run is *condemned* once this leader refuses its renewals.
+//! A *lease* is a run's right to serve, which it must keep renewing with the leader. An `Incarnation` identifies a run by the
+//! index of the log entry that registered it. The `ledger` records when each run last renewed, and decides when it has been
+//! silent for too long. That is after a whole lease or, if the run has announced a shorter *failure timeout*, after that time.
+//!
+//! The leader then *condemns* the run, which means that it refuses its renewals, and proposes a log entry that declares it dead.
+//! The keys that a dead run owned are *orphaned*, and further entries remove them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,8 +27,9 @@ const GRANT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const GRANT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Leases {
-    /// Handles a renewal from `from`. It is granted once a quorum acknowledges a message sent after its receipt,
-    /// provided that this member still leads and the run is still live.
+    /// Handles a renewal from `from`. It is granted once a quorum acknowledges a message sent after its receipt, provided that
+    /// this member still leads and the run is still live. The acknowledgement proves that any later leader takes office after the
+    /// renewal was sent, and so waits until the renewed lease has expired.
     pub(crate) async fn renewed(&self, from: MemberId, incarnation: Incarnation) -> Renewed {
         let core = &self.0.core;
         let observed = core.leadership();
@@ -92,8 +97,9 @@ impl Leases {
         (is_live && !self.0.ledger.lock().condemns(observed.term, run)).then_some(answered)
     }
 
-    /// Checks whether the run is live. Returns `None` until its registration and all entries of earlier terms, which
-    /// may declare it dead, are applied here.
+    /// Checks whether the run is live. Returns `None` until its registration and all entries of earlier terms, which may declare
+    /// it dead, are applied here. Entries are applied in order, so the latter is the case once the last applied entry is of
+    /// `term`.
     fn check_live(&self, term: u64, from: MemberId, incarnation: Incarnation) -> Option<Renewed> {
         let machine = self.0.core.machine();
         let applied = machine.applied()?;
@@ -122,7 +128,8 @@ impl Leases {
 
     async fn expiry_loop(&self) {
         let clock = self.0.core.clock();
-        // The last leader that this member followed. If this member is elected, it waits less for that one to renew.
+        // The last leader that this member followed. If this member is elected, it waits less for that one to renew, because that
+        // member was already silent before the election.
         let mut previous_leader = None;
         loop {
             let observed = self.0.core.leadership();
@@ -160,6 +167,9 @@ impl Leases {
         drop(state);
         let mut ledger = self.0.ledger.lock();
         let now = core.clock().now();
+        // `dead` finds the runs whose leases have expired, and `timed_out` those whose failure timeouts have. `next` is the time
+        // until the next failure timeout can expire. Without a quorum, those timeouts start again, because the missing renewals
+        // may be this member's own fault.
         let mut dead = BTreeSet::from_iter(ledger.dead(term, &live, now));
         let (timed_out, next) = ledger.timed_out(term, &timed, has_quorum, now);
         drop(ledger);

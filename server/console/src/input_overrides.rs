@@ -1,5 +1,8 @@
-//! Adapts the generated inputs of a form to the caller and to the operation: lists of hosts and scopes, and the arguments that
-//! a schema cannot describe.
+//! Adapts the inputs of a form to the caller and to the operation.
+//!
+//! The console generates each operation's form from the schema of its arguments, with one `Input` for each. This file adds what a
+//! schema cannot know: the caller's hosts and scopes, current values, and better labels. A `Visit` is the request for the page,
+//! with its caller and its query. The *current host*, `visit.host()`, is the one that the page is about.
 //!
 //! An input's `path` is the name of its argument, or `options/KEY` for a key within the argument `options`. The page's query can
 //! fix arguments, and `only=OPTION` reduces the form of `host-set` to that one option.
@@ -19,6 +22,7 @@ use crate::inputs::{Input, Kind};
 use crate::visit::Visit;
 use crate::{format, inputs, result};
 
+/// The inputs of the form for the operation `entry`.
 pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure> {
     let name = entry.declaration.name;
     let mut all = inputs::of(entry).to_vec();
@@ -34,7 +38,7 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
                 input.initial = text.unwrap_or_default();
             }
         }
-        // With a host in the query, the form serves a removed host again.
+        // With a host in the query, the form restores a removed host. Only the form for a new host offers `keep_together`.
         (HostAdd::NAME, _) if visit.query.get("host").is_none() => {
             let help = "A cluster then serves all its accounts and rooms on one member, which suits a small host. \
                         This cannot be changed later.";
@@ -53,16 +57,21 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
     Ok(all)
 }
 
+/// Adjusts one input by the name of its argument. A caller `is_limited` if they administer only some hosts. Such a caller must
+/// name a host, because a request without one concerns the whole server.
 fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
     let is_limited = visit.caller.hosts != Limit::All;
     let host = visit.host();
     match input.path.as_str() {
+        // The operations on hosts themselves keep their text field, because `host-add`, for example, names a host that is not
+        // served yet.
         "host" if input.kind == Kind::Text && !operation.starts_with("host-") => {
             let hosts = visit.hosts().into_iter();
             input.kind = Kind::Choice(hosts.map(|host| (host.clone(), host)).collect());
             input.is_required |= is_limited;
         }
         "hosts" => {
+            // The generated help is for a text area, which becomes a list to choose from.
             input.help = input.help.replace(" One per line.", "");
             input.kind = Kind::Several(visit.hosts());
             input.initial = if is_limited { host } else { String::new() };
@@ -79,6 +88,8 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
             input.help = format!("For example, `team@{}`.", service.unwrap_or_default());
         }
         "enabled" if visit.query.get("enabled").is_some() => input.label = "May log in".to_owned(),
+        // This confirms that enabling an account may make its host stop offering a SCRAM mechanism. It does not apply to
+        // disabling.
         "withdraw_mechanisms" => {
             input.is_hidden = visit.query.get("enabled") == Some("false");
             input.is_advanced = true;
@@ -101,10 +112,11 @@ pub fn scopes(visit: &Visit) -> Vec<String> {
         .collect()
 }
 
-/// Adds the current host to the bare names in an argument.
+/// Completes the text that was entered for an argument: a name without a domain gets the current host, or the domain of its
+/// rooms.
 pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &str) -> String {
     match argument {
-        // Other operations take the host separately.
+        // Only the operations on groups name a group by an address. The others take the host separately.
         "group" if !operation.starts_with("group-") => entered.to_owned(),
         "account" | "accounts" | "add" | "group" | "members" | "owner" | "remove" | "sender" => {
             Vec::from_iter(entered.lines().map(|name| visit.address(name))).join("\n")
@@ -113,7 +125,7 @@ pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &
             entered,
             &visit.host_options().unwrap_or_default().rooms_domain(),
         ),
-        // These can also be domains, which look like user names.
+        // These can also be domains, which look like user names. A name is therefore completed only if that account exists.
         "contact" | "from" | "jid" | "to" if !entered.is_empty() && !entered.contains('@') => {
             let found = visit.account(&visit.address(entered)).await;
             found.map_or_else(|_| entered.to_owned(), |found| found.account)
@@ -145,6 +157,7 @@ async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
     };
     Ok(Input {
         label: option.to_owned(),
+        // An empty field is sent as null, which restores the default. Otherwise the argument would be left out.
         when_empty: Some(Value::Null),
         initial,
         ..Input::new(&format!("options/{option}"), help, kind)

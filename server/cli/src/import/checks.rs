@@ -1,4 +1,7 @@
 //! Compares the staged data with the server's hosts and limits, before anything is written.
+//!
+//! The *staged* data (`Staging`) is the old server's data, which has been read into a temporary database. `job.target` is the
+//! server or database into which it will be imported.
 
 use eider_admin::operations::mechanisms::MechanismList;
 use eider_admin::protocol::{Failure, FailureKind};
@@ -56,6 +59,7 @@ async fn host_of(
     domain: &str,
     is_room: bool,
 ) -> Result<Result<Host, String>, Failure> {
+    // The domain of a host's rooms is its `rooms.label`, a dot and its name, for example `conference.example.org`.
     let (label, name) = match domain.split_once('.') {
         Some(parts) if is_room => parts,
         _ => ("", domain),
@@ -76,6 +80,7 @@ async fn host_of(
     })
 }
 
+/// Warns if retention or quotas will make maintenance delete some of the imported messages or uploads.
 fn check_limits(job: Job<'_>, staging: &Staging, domain: &str, host: &Host) -> Result<(), Failure> {
     let since = |days: u32| {
         (days > 0).then(|| clock::timestamp().minus_seconds(u64::from(days) * 86_400).0)
@@ -108,6 +113,12 @@ fn check_limits(job: Job<'_>, staging: &Staging, domain: &str, host: &Host) -> R
     Ok(())
 }
 
+/// Checks how the imported accounts affect the host's SCRAM mechanisms.
+///
+/// Each mechanism needs keys for its hash, and the old server may have stored only some. A host stops offering a mechanism if any
+/// of its enabled accounts lacks the keys, so an import can *withdraw* one for all users. Some clients remember the mechanism
+/// that they have used, and refuse a weaker one. If the host already has users, this is therefore an error, unless the operator
+/// has passed `--withdraw-mechanisms` or this is a dry run.
 async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Result<(), Failure> {
     let name = &host.name;
     let current = match job
@@ -129,11 +140,12 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
         );
         warn(job.global, &what);
     }
-    // Accounts from a directory do not limit the mechanisms.
+    // Accounts from an account source, such as LDAP, do not limit the mechanisms.
     if host.source.kind.is_some() {
         return Ok(());
     }
     let (mut withdrawn, mut accounts) = (Vec::new(), 0);
+    // All imported accounts can log in if PLAIN is enabled, or if they all have the keys for one of the configured mechanisms.
     let mut can_log_in = job.config.login.plain;
     for (hash, configured, mechanism) in MECHANISMS {
         if !job.config.login.mechanisms.contains(&configured) {

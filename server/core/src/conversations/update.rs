@@ -1,8 +1,17 @@
 //! Brings a cached conversation list up to date with the archives.
 //!
-//! The cache has a summary of each conversation (its latest and unread messages), and a `SummarisedState` for each archive: the
-//! positions (row numbers) that it had at that time. An update compares those with the archive's *head*, its positions now. For
-//! each conversation that has changed, a `Scan` reads the new rows, or starts afresh if the old summary is no longer valid.
+//! A conversation is a one-to-one chat or a room. All chats are in the account's own archive, and each room has its own. The rows
+//! of an archive have ascending *positions*. Its *head* is its current state, including its newest position, `last`.
+//!
+//! The cache has a *summary* of each conversation: its latest and its unread messages. For each archive, it also has a
+//! `SummarisedState`, the head as it was then. An update compares this `old` state with the `new` one. `old.precedes(&new)` means
+//! that rows have become visible only at the end. That is false after an import, which adds older rows, and after a change to the
+//! history or the occupants that the account may see in a room. `old.has_expired` means that retention may have deleted a row
+//! that a summary refers to.
+//!
+//! For each conversation that has changed, a `Scan` reads the rows from the newest backwards, one `Window` (a range of positions)
+//! at a time. If the old summary is still valid, `reusing` lets the scan stop where that summary ends. Otherwise it starts
+//! afresh.
 
 use std::collections::{HashMap, HashSet};
 
@@ -68,6 +77,8 @@ impl<'a> Update<'a> {
         }
     }
 
+    /// Whether storing the cache saves more work than it costs. An incomplete one is never stored, because it would count the
+    /// missing rows as summarised.
     pub fn is_worth_storing(&self) -> bool {
         !self.is_incomplete
             && self.cost * CONVERSATIONS_PER_ROW > self.cache.chats.len() + self.cache.rooms.len()
@@ -78,7 +89,9 @@ impl<'a> Update<'a> {
         let mut cached_rooms = std::mem::take(&mut self.cache.rooms);
         let mut owners = vec![self.account];
         for room in rooms {
-            // `is_current` misses imports. They can give a room without messages a latest one, so its head must be read.
+            // `is_current` uses the positions in `room`, which saves reading the head, but does not show imports. An import adds
+            // only older rows, so it changes the latest message only of a room that had none. The head of such a room is always
+            // read.
             let is_unchanged = cached_rooms
                 .get(&room.id.0)
                 .is_some_and(|(old, summary)| summary.latest.is_some() && old.is_current(room));
@@ -103,6 +116,7 @@ impl<'a> Update<'a> {
             let (old, summary) = cached_rooms.remove(&room.id.0).unwrap_or_default();
             // The old summary is reusable if rows have only been added at the end, and none that it refers to may be deleted.
             let is_valid = old.precedes(&new) && !old.has_expired(&summary, &new);
+            // If a scan takes the summary, the cache gets an empty one until that scan has finished.
             let mut summary = is_valid.then_some(summary);
             if !is_valid || old.last < new.last {
                 let scan = Scan::room(room, head.last);
@@ -138,6 +152,7 @@ impl<'a> Update<'a> {
             }
         };
         let chats = &mut self.cache.chats;
+        // A chat whose summary may refer to deleted rows loses that summary, and is scanned afresh.
         let expired = chats.extract_if(|_, summary| old.has_expired(summary, &new));
         changed.extend(expired.map(|(with, _)| with));
         for with in changed {
@@ -169,6 +184,7 @@ impl<'a> Update<'a> {
             if page.is_unavailable() {
                 break;
             }
+            // A page has the newest rows of its window, oldest first. Continue below it or, if it was the last, empty the range.
             let oldest = page.rows.first().filter(|_| !page.complete);
             before = oldest.map_or(Position(after), |row| row.pos);
             peers.extend(page.rows.into_iter().map(|row| row.peer));
@@ -176,7 +192,7 @@ impl<'a> Update<'a> {
         Ok(None)
     }
 
-    /// The addresses in the account's archive that have the newest rows.
+    /// The addresses of the `CHATS_MAX` chats in the account's archive that have the newest rows.
     async fn all_peers(&mut self) -> Result<HashSet<String>, Error> {
         let storage = &*self.service.storage;
         let (mut peers, mut after) = (Vec::new(), Some(String::new()));
@@ -201,7 +217,9 @@ impl<'a> Update<'a> {
         Ok(peers.into_iter().map(|(with, _)| with).collect())
     }
 
-    /// Applies the read positions that the account's devices share through XEP-0490.
+    /// Applies the read positions that the account's devices share through XEP-0490, to the cached summaries and to the planned
+    /// scans. They are items of a PEP node. Each item's id is the address of a conversation, and its payload has the stanza-id of
+    /// the last message that was read there.
     async fn apply_displayed(&mut self, rooms: &[Room]) -> Result<(), Error> {
         let Cache {
             chats,
@@ -226,6 +244,8 @@ impl<'a> Update<'a> {
             .pubsub_items_by_id(self.jid, ns::DISPLAYED, &wanted)
             .await?
         {
+            // The stanza-id belongs to the room's archive or, for a chat, to the account's. An unknown id gives 0, which marks
+            // nothing.
             let owner = owners.get(&item.id).copied().unwrap_or(self.account);
             let id = displayed_id(&item);
             let found = self.service.ids.find(storage, owner, id.as_slice()).await?;
@@ -239,6 +259,7 @@ impl<'a> Update<'a> {
             read_positions.insert(item.id, (owner, up_to));
         }
         for scan in &mut self.scans {
+            // A room and a chat can have the same address, and a position is valid only in its own archive.
             let read = read_positions
                 .get(&scan.with)
                 .filter(|(owner, _)| *owner == scan.window.owner);

@@ -4,7 +4,14 @@
 //! unavailable presence for the clients that do not return. In a cluster, the same applies to contacts with another *home*: the
 //! member that serves an account.
 //!
-//! Records are written in the background, with the session's state at that time. Only initial presence waits for its record.
+//! Accounts move between members in groups called *slots*. In a *handover*, the previous home is alive and passes its sessions
+//! on. In a *takeover*, it has failed. Either way, the new home reads the records of its new accounts. A *leftover* record is one
+//! whose session is not here. If its client has not returned within `federation.return_seconds` of the failure, the new home
+//! sends the unavailable presence.
+//!
+//! Records are written in the background by `write_records`, with the session's state at that time. Only initial presence waits
+//! for its record. A record lists the recipients of the session's directed presence, but not its subscribers, who are in the
+//! roster.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -115,9 +122,13 @@ impl Presence {
         }
     }
 
-    /// Recovers the sessions that were lost when `slots` moved here, by a handover or a failover. The returned future sends their
-    /// unavailable presence; clients need not wait for it. `takeover` is when any member last took over the slots of a failed one.
-    /// The time for clients to return counts from then, so a move does not restart it.
+    /// Recovers the sessions that were lost when `slots` moved here. The returned future sends their unavailable presence;
+    /// clients need not wait for it. `takeover` is when any member last took over the slots of a failed one. The time for clients
+    /// to return counts from then, so a move does not restart it.
+    ///
+    /// After a takeover, the records are read at once, and writes wait until that is done. A handover can bring leftover records
+    /// too, if the previous home was still waiting for the clients of an earlier failure. Each read scans all records, so the
+    /// slots of handovers are collected in `unread_slots`, and the first future that wakes up reads them all.
     pub fn recover_lost_sessions(
         self: &Arc<Self>,
         slots: &Slots,
@@ -175,6 +186,8 @@ impl Presence {
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
         let (mut records, mut last, started_at) = (Vec::new(), None, eider_base::clock::now());
+        // A session that was bound before this read began maintains its own record. A later one with the same resource may be a
+        // new login, so the record still counts as leftover.
         let is_here = |record: &SessionRecord| {
             let since = |entry: Option<&mut Entry>| Some(entry?.find(&record.resource)?.since);
             self.sessions.peers.is_member()
@@ -214,13 +227,16 @@ impl Presence {
                 let peers = &self.sessions.peers;
                 let slot = |jid: &Jid| peers.slot(jid.bare_str());
                 let slots = page.iter().map(|(jid, _)| slot(jid)).collect();
+                // With a timeout of zero, this does not wait. It returns the slots that have sent peer messages which other
+                // members have not accepted yet.
                 let unflushed_slots = peers.flush_slots(&slots, Duration::ZERO).await;
                 for (jid, account) in page.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {
                         (record, true) => updated.push(record),
-                        // A record stays until the unavailable presence has arrived, so that the next home sends it if this
-                        // process dies. That presence may still be on its way to another member, wait for the database, or be too
-                        // recent to have reached the recipients' mirrors.
+                        // Nobody sees the session any more. Its record stays until the unavailable presence has arrived, so that
+                        // the next home sends it if this process dies. That presence may still be on its way to another member,
+                        // wait for the database, or be too recent to have reached the recipients' mirrors (their sessions' copies
+                        // on other members). If so, the next round checks again.
                         _ if unflushed_slots.contains(&slot(jid))
                             || self.backlog.is_deferred(jid)
                             || self.recent.is_unmirrored(jid) =>
@@ -235,12 +251,15 @@ impl Presence {
                 }
                 while let Err(error) = self.storage.session_records_set(&updated, &removed).await {
                     tracing::warn!(%error, "cannot write session records; retrying");
+                    // A failing database must not hold up initial presence, so release all waiters, including those that arrive
+                    // before the retry.
                     batch_waiters.clear();
                     let release = async { while new_waiters.recv().await.is_some() {} };
                     let _ = timeout(RETRY_DELAY, release).await;
                 }
             }
             batch_waiters.clear();
+            // Pause, so that changes accumulate. A waiting session shortens the pause to the minimum.
             sleep(COMMIT_INTERVAL_MIN).await;
             let first = timeout(COMMIT_INTERVAL - COMMIT_INTERVAL_MIN, new_waiters.recv()).await;
             batch_waiters.extend(first.ok().flatten());
@@ -329,6 +348,7 @@ impl Presence {
                         self.send_unavailable_if_gone(&jid, to, is_contact);
                     }
                 }
+                // This removes the record, or updates it if the client has come back.
                 self.records.change(jid, record.account);
             }
         })

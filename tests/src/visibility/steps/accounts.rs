@@ -1,11 +1,20 @@
 //! Steps that concern sessions, contacts, accounts, hosts and the server.
 //!
-//! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
-//! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
-//! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//! A `Life` is one random sequence of steps against a real server. Its `model` records what has happened, and predicts who may
+//! see or do what. Each function here is one kind of step: it changes the server, and makes the same change in the model.
+//! `require!` ends the step without an error if it makes no sense in the current state. `life.narrate` adds a sentence to the log
+//! that a failure prints.
 //!
-//! Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false`
-//! as `MustNot`. `life.administer` runs either the API operation or the command, whichever the step has drawn.
+//! A `Step` has random arguments: `who` acts on `whom` or `room`, and `pick` selects a variant, for example in `step.choose`. The
+//! flag `on` says whether to do or to undo something. If it is true, `step.or(a, b)` and a narrated `[a|b]` select `a`. People
+//! and rooms are indexes, and `life.names` has their addresses. `HOST` gives each person's host: the local hosts A and B, or a
+//! remote one.
+//!
+//! Predictions and uncertain facts are *verdicts*, ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one,
+//! with `true` as `Must` and `false` as `MustNot`.
+//!
+//! `life.send` and `life.set` send a stanza and an IQ as the person `life.step.who`. `life.site.call` runs an API operation.
+//! `life.administer` runs either the API operation or the equivalent command, whichever the step has drawn.
 
 use super::*;
 
@@ -21,6 +30,9 @@ pub async fn logout(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.log_out(step.who).await
 }
 
+/// `whom` subscribes to the presence of `who`, who approves, or `who` cancels that subscription. The step is skipped unless the
+/// model is certain that the subscription is in the opposite state. Members of the shared group are skipped too, because the
+/// group already makes them contacts.
 pub async fn contact(life: &mut Life<'_>, step: Step) -> Result<()> {
     let Step { who, whom, .. } = step;
     let model = &life.model;
@@ -32,6 +44,7 @@ pub async fn contact(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.model.accounts[who].approved[whom] = Must & step.on;
     let answer = [(who, "unsubscribed", whom)];
     let handshake = [(whom, "subscribe", who), (who, "subscribed", whom)];
+    // Each entry is a presence stanza: its sender, its type and its recipient. Setting `life.step.who` selects the sender.
     for &(from, kind, to) in step.or(&handshake[..], &answer) {
         life.step.who = from;
         let tag = format!("presence type='{kind}'");
@@ -56,11 +69,13 @@ async fn set_blocked(life: &mut Life<'_>, step: Step, target: Address, name: &st
     let jid = life.names.address(target);
     life.narrate(&format!("$who {verb}s {name}"));
     let blocked = &mut life.model.accounts[who].blocked;
+    // The symmetric difference adds the target if it is missing, and removes it otherwise.
     *blocked = &*blocked ^ &BTreeSet::from([target]);
     let xml = format!("<{verb} xmlns='urn:xmpp:blocking'><item jid='{jid}'/></{verb}>");
     life.set(&life.names.jid(who), &xml, Must).await.map(drop)
 }
 
+/// Restricts `who` to talking within their host or the server, or lifts that restriction.
 pub async fn policy(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);
@@ -74,7 +89,8 @@ pub async fn policy(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.administer("user-set", fields, &command).await
 }
 
-/// The first member founds the group, with its room.
+/// Adds `who` to the one shared group, which is on host A, or removes them. The group has a members-only room named "class",
+/// whose membership follows that of the group. Both are created when the first person is added.
 pub async fn group(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);
@@ -111,6 +127,7 @@ pub async fn disable(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
+/// Removes the account. With `on`, it is erased instead, together with its messages in rooms, which nobody may then read there.
 pub async fn remove(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);
@@ -130,6 +147,8 @@ pub async fn remove(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
+/// Creates a new account with the name of a removed one. `created` is the number of this step, by which the model tells the new
+/// owner's data from the old one's.
 pub async fn reuse(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(!life.model.exists(step.who));
     life.narrate("somebody else gets the name $who, and logs in");
@@ -157,6 +176,7 @@ pub async fn blocking(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.site.call(host, "host-set", fields).await
 }
 
+/// Restarts the server or, in a cluster, one of its members. All local people log out before, and log in again afterwards.
 pub async fn restart(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.narrate("the server restarts, and its clients log in again");
     let online = Vec::from_iter(LOCALS.filter(|one| life.model.is_online(*one)));
@@ -164,10 +184,11 @@ pub async fn restart(life: &mut Life<'_>, step: Step) -> Result<()> {
         life.log_out(*person).await?;
     }
     life.site.restart(step.pick)?;
-    // Only remote occupants are left.
+    // Only remote occupants are left. They may or may not still be in their rooms after the restart.
     for one in life.model.rooms.iter_mut().flat_map(|all| &mut all.people) {
         one.occupancy = one.occupancy & May;
     }
+    // This changes nothing. It only waits until the rooms of host A apply the ban list again.
     rooms::update_ban_list(life, None).await?;
     life.log_in(&online).await
 }

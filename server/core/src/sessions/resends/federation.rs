@@ -1,11 +1,14 @@
 //! Duplicate detection for federation: a message that a remote server resends after a broken stream is not delivered twice.
 //!
-//! For some minutes after the start of a stream that may follow a broken one, its messages are compared with those that their
-//! recipients already have from the same sender. The comparison uses sender, recipient, id and payload. The
-//! earlier messages are read from storage, so this also works after a crash.
+//! A stream that may follow a broken one starts a *check period* of some minutes, in which its messages are compared with those
+//! that their recipients already have from the same sender. Messages are compared by their *key*, a digest of sender, recipient,
+//! id and payload. The earlier keys are read from storage, so this also works after a crash, and are cached for the period.
 //!
-//! In a cluster, another member's process (a *run*) can mark a message that it forwards to the recipient's *home* as a possible
-//! duplicate. This mark is a *doubt* (`messages::Doubt`), and starts the same kind of check period for the message's sender.
+//! In a cluster, a message is checked at its recipient's *home*, the member that serves the account. Another member's process (a
+//! *run*) that forwards it there can mark it as a possible duplicate. This mark, a *doubt* (`messages::Doubt`), starts a check
+//! period for the sender. It has one of three causes: a stream at that member may be resending, a client there may be resending,
+//! or the peer message itself is repeated after a failover. A doubt's `since` is the earliest time of the original. Its `by` is
+//! the key of the client's session, or else `BY_STREAM` or `BY_STREAMS`.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -51,7 +54,8 @@ struct CheckPeriod {
     /// Whether there are several streams, so that a message may arrive on two of them. If a single stream carries a message
     /// twice, its sender has really sent it twice.
     has_several_streams: bool,
-    /// Whether only messages in transit between two homes can be duplicates. Those are the latest from their sender.
+    /// Whether only messages that were in transit between two homes can be duplicates. Those are the latest from their sender, so
+    /// `load` reads fewer keys.
     is_between_members: bool,
     /// The cached keys, by sender and recipient account. The recipient's address beside them is for `forget_account_keys`.
     recent_keys: HashMap<(BareJid, AccountId), (BareJid, RecentKeys), RandomState>,
@@ -84,7 +88,7 @@ struct State {
     all_suspect_until: Instant,
     /// By remote domain.
     domains: HashMap<String, Vec<DomainPair>, RandomState>,
-    /// Senders whose last message came from another home with a doubt.
+    /// The periods that doubts have started, by sender.
     reported: HashMap<Jid, ReportedPeriod, RandomState>,
 }
 
@@ -103,7 +107,7 @@ impl ReportedPeriod {
     fn new(from: &Jid, run: Run, reported: &messages::Doubt, now: Instant) -> ReportedPeriod {
         let since = Timestamp(reported.since);
         let is_by_session = reported.by > BY_STREAMS;
-        // A session with a bare JID is an operation's, whose caller can repeat it after many other messages.
+        // A session with a bare JID stands for an administrative operation, whose caller can repeat it after many other messages.
         let is_by_operation = is_by_session && from.is_bare();
         let period = CheckPeriod {
             since,
@@ -155,15 +159,16 @@ impl State {
             .get_mut(from)
             .filter(|known| now <= known.period.until);
         match (reported, known) {
-            // A dead home's last messages can arrive after its successor has repeated them, so they are compared even without a
-            // doubt. The first one drops the cached keys, which lack what was stored since. `by` records that this was done.
+            // This run is not the one that reported the doubt. A dead home's last messages can arrive after its successor has
+            // repeated them, so they are compared even without a doubt. The first one drops the cached keys, which lack what was
+            // stored since. Storing the run in `by` records that this was done, and makes the next doubt start a new period.
             (None, Some(known)) if known.run != run => {
                 if std::mem::replace(&mut known.by, run) != run {
                     known.period.recent_keys.clear();
                 }
             }
-            // A session mixes comparable messages with others, such as typing notifications. Its client can resend only what
-            // earlier sessions have sent, so the cached keys stay valid.
+            // A session mixes messages that have a doubt with others, such as typing notifications, so these do not end the
+            // period. Its client can resend only what earlier sessions have sent, so the cached keys stay valid.
             (None, Some(known)) if known.is_by_session => return false,
             (None, _) => {
                 by_sender.remove(from);
@@ -257,7 +262,8 @@ pub fn doubt_of(
 ) -> Option<messages::Doubt> {
     reported.or_else(|| {
         let (since, from) = (repeated?.0, stanza.from()?);
-        // Name the sender as a session that was not resumed, which is what `Doubt::is_repeated` tests.
+        // `failed` normally lists the sessions that a client could not resume. Listing the sender there makes
+        // `Doubt::is_repeated` true, which tells this doubt from one that a stream has caused.
         let failed = vec![(jid_digest(from.as_str()), since)];
         Some(messages::Doubt {
             by: BY_STREAM,
@@ -447,6 +453,7 @@ impl FederatedResends {
         let mut received = self
             .read_archived_keys(from, account, since, wanted)
             .await?;
+        // A message that the account does not archive leaves only its key in storage.
         let keys = (self.storage).archive_resend_keys(account, RECENT_KEYS_MAX as u32, since);
         received.extend(keys.await?.iter().filter_map(parse_arrival_key));
         let mut state = self.state.lock();
@@ -542,8 +549,8 @@ mod tests {
         );
     }
 
-    /// Whether the keys are still cached after a doubt from run 1, and then the `later` messages: each a run, and whether it
-    /// reports a doubt.
+    /// Whether the keys are still cached after a doubt from run 1 with the cause `by`, and then the `later` messages. Each of
+    /// those is given as the run that forwards it, and whether it has the same doubt.
     fn keeps_recent_keys(by: u64, later: &[(Run, bool)]) -> bool {
         let now = Instant::now();
         let mut state = State {

@@ -1,7 +1,12 @@
 //! A seeded generator of uneven history: a few huge accounts and rooms, many idle or removed ones, and undelivered messages.
 //!
-//! Accounts form groups of contacts. The first fifth of the groups is active, each with its own room, and the lower a number,
-//! the busier the group or account.
+//! Accounts are numbered, and each `GROUP_SIZE` consecutive ones form a group of contacts with its own room. The first fifth of
+//! the groups is *active*, and the lower a number, the busier the group or account. The others are idle and have written nothing.
+//! The second fifth provides the newcomers and spammers of the scenario, and the third fifth has the undelivered messages.
+//!
+//! A message has one archive *row* for each *owner* that stores it: its sender and its recipient, or its room. A row with the
+//! flag `debt` is owed to its owner until the owner's *watermark*, the position up to which clients have acknowledged, reaches
+//! it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -63,7 +68,7 @@ pub fn app_room(number: u32) -> String {
     format!("team{number}@{ROOMS}")
 }
 
-/// A number below `end`, by Zipf's law.
+/// A number below `end`, by Zipf's law: the lower a number, the more likely it is.
 fn zipf_below(random: &mut Random, end: u32) -> u32 {
     zipf(random, f64::from(end + 1)) as u32 - 1
 }
@@ -78,7 +83,8 @@ impl History {
         }
     }
 
-    /// A self-registered account that writes to this group. The next account is a spammer.
+    /// The account that the scenario uses as a stranger who writes to this active group. It is the first account of an idle
+    /// group. The next account is the spammer that writes to the same group.
     pub(super) fn newcomer(self, group: u32) -> u32 {
         (self.active_groups + group) * GROUP_SIZE
     }
@@ -89,6 +95,7 @@ impl History {
 
     /// A message in one of account 0's additional conversations. It has written every third itself.
     fn app_message(self, random: &mut Random, at: Timestamp) -> Message {
+        // The numbers below `app_chats` are chats, and the others are rooms.
         let number = random.below((self.app_chats + APP_ROOMS) as usize) as u32;
         let (is_own, id, words) = (random.below(3) == 0, random.number(), text(random));
         let (from, to) = if is_own {
@@ -160,6 +167,8 @@ impl History {
                 vec![(room(group), from, flags(false))],
             )
         } else {
+            // The recipient is the sender's counterpart in the third fifth of the groups, or else another member of the sender's
+            // group.
             let to = jid(if is_undelivered {
                 sender + 2 * self.active_groups * GROUP_SIZE
             } else {
@@ -225,6 +234,8 @@ impl History {
                 .await?;
             owners.insert(room, id);
         }
+        // Accounts are trusted by default, and have no spam limits. Treat these two as self-registered: the newcomer long ago,
+        // and the spammer just now, so that it gets the limits for new accounts.
         for group in 0..self.active_groups {
             let newcomer = self.newcomer(group);
             for (account, trust) in [
@@ -240,6 +251,12 @@ impl History {
     }
 
     /// Fills Eider's database month by month, with the calls that the server would have made.
+    ///
+    /// The archive is partitioned by month. `prepare_ahead` creates a month's partition and closes the earlier ones, so no commit
+    /// may span two months. `is_compact` selects the current, compressed format of rows.
+    ///
+    /// At the end, the active accounts acknowledge everything, and the last account of each active group is removed. `sweep` then
+    /// deletes the data of the removed accounts in batches, as maintenance would.
     pub async fn fill(self, storage: &Arc<dyn Storage>, now: Timestamp) -> Result<()> {
         let owners = self.create_owners(storage, now).await?;
         let empty = || Commit {
@@ -248,6 +265,7 @@ impl History {
         };
         let (mut commit, mut month) = (empty(), None::<String>);
         for message in self.generate(now) {
+            // The first seven characters of the date are `YYYY-MM`.
             let message_month = Some(eider_xmpp::datetime::format(message.at.0)[..7].to_owned());
             if !commit.is_empty()
                 && (message_month != month || commit.messages.len() == COMMIT_MESSAGES)
