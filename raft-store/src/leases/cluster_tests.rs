@@ -1,8 +1,13 @@
 //! Leases in a cluster: no run (member process) holds its lease after others have declared it dead.
 //!
-//! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. `Fabric` is the
-//! simulated network, and closing a member's `gate` pauses it like SIGSTOP. `members[0]` has id 1, and is the first leader.
-//! The flag in `put(key, flag, timeout)` makes the writing run the key's owner.
+//! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. A run can agree to
+//! be declared dead sooner, after its *failure timeout*. If its renewals are that late, its lease is at first only `Suspended`:
+//! the run must not use it, but holds it again if a renewal is granted within the normal lease time. Otherwise it is `Lost` for
+//! good.
+//!
+//! `Fabric` is the simulated network, and closing a member's `gate` pauses it like SIGSTOP. `members[0]` has id 1, and is the
+//! first leader. The flag in `put(key, flag, timeout)` makes the writing run the key's owner. Tests that loop over `wait` inject
+//! their fault at different times between two renewals.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -36,7 +41,8 @@ fn assert_exclusive(members: &[Member]) {
             let Some(state) = other.core.machine().read() else {
                 continue;
             };
-            // `run.0` is the index of the run's registration. The state has a window (of recent results) only for live runs.
+            // `run.0` is the log index of the run's registration. The state keeps a window of recent results for each live run. A
+            // member that has applied the registration and has no such window therefore considers the run dead.
             let dead = state.applied() >= run.0 && state.window(run).is_none();
             assert!(
                 !dead,
@@ -157,6 +163,7 @@ async fn a_run_that_is_declared_dead_sees_it_at_once() {
         .await
         .expect("the next heartbeat reports it");
     assert_eq!(lease.state(), Lease::Lost);
+    // A dead run cannot begin another write.
     let refused = members[2].waiters.begin(1).err();
     assert!(matches!(refused, Some(Error::Dead)), "{refused:?}");
     run_for_ms(&members, 10_000).await;
@@ -252,9 +259,11 @@ async fn restart_lost(fabric: &Fabric, members: &mut [Member], rates: &[i32]) ->
 async fn random_faults(seed: u64) -> (usize, usize) {
     let random = Seeded::new(seed, "faults");
     let fabric = Fabric::default();
+    // Three or five members, each with a clock that is exact, 1% slow or 1% fast.
     let rates: Vec<_> = (0..3 + 2 * random.below(2))
         .map(|_| (random.below(3) as i32 - 1) * 10_000)
         .collect();
+    // With every second seed, some members have a failure timeout, and the others do not.
     if seed % 2 == 1 {
         for (id, time) in [(1, 3_000), (2, 2_000), (4, 5_000)] {
             fabric.set_failure_timeout(MemberId(id), ms(time));
@@ -304,6 +313,7 @@ async fn leases_are_exclusive_whatever_happens() {
         lost += more as u64;
         terms += seen as u64;
     }
+    // `run_for_ms` has checked exclusivity. This only ensures that the faults were severe enough to test it.
     assert!(
         lost >= seeds && terms >= 2 * seeds,
         "{lost} lost, {terms} terms"
@@ -375,7 +385,8 @@ async fn a_stopped_member_is_dead_after_its_failure_timeout() {
 async fn a_run_without_a_failure_timeout_keeps_its_whole_lease() {
     let fabric = Fabric::default();
     let mut members = with_failure_timeout(&fabric, 0).await;
-    // As after a downgrade.
+    // A failure timeout of a whole lease is the same as none. The member restarts without one, as after a downgrade, and must
+    // then survive a pause that exceeds the timeout of its previous run.
     fabric.set_failure_timeout(MemberId(3), crate::limits::LEASE);
     let disk = members[2].kill();
     members[2] = Member::open(&fabric, 3, disk, 0).await;

@@ -1,5 +1,14 @@
 //! The queue of proposals (writes) for the log. Those of this process stay until they are answered. On the leader it also holds
 //! proposals forwarded by other members and internal commands, which their senders retry.
+//!
+//! `own` stores this process's proposals for as long as their callers hold a `QueueGuard`. `waiting` is the order in which
+//! proposals are sent. The *proposer* task takes a `Batch` from its front, and appends it to the log if this member leads, or
+//! else forwards it to the leader. If that fails or the leader changes, the proposals are queued again. Resending is safe,
+//! because the state machine applies each id at most once.
+//!
+//! The queue also tracks whether a leader may have received each proposal. If none has, a caller that gives up can be told that
+//! nothing was written. Otherwise the outcome is unknown. To resolve it, the caller later pushes a no-op with the same id, which
+//! either gets the original's result or uses up the id. That is why one proposal can replace another here.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -43,6 +52,7 @@ struct Inner {
 }
 
 struct OwnProposal {
+    /// Identifies the guard that may remove this proposal, so that the guard of a replaced one cannot.
     guard_number: u64,
     proposal: Proposal,
     bytes: usize,
@@ -127,6 +137,7 @@ impl Queue {
         let sequence = id.sequence;
         let mut inner = self.0.inner.lock();
         let replaced = inner.own.get(&sequence);
+        // A replacement keeps the place of the earlier proposal, and the fact that its id may have reached a leader.
         let (is_queued, sent) = replaced.map_or((false, false), |own| (own.is_queued, own.sent));
         if replaced.is_none() && inner.own.len() >= PROPOSALS_IN_FLIGHT {
             return Err(Error::Busy);
@@ -236,6 +247,7 @@ impl Queue {
                     own.sent_before = own.sent;
                     own.sent = true;
                     let mut proposal = own.proposal.clone();
+                    // Results below this number are dropped, so a value above `sequence` would make the proposal itself stale.
                     proposal.lowest_unanswered = lowest.min(sequence);
                     batch.proposals.push(proposal);
                     batch.own.push(sequence);
@@ -286,7 +298,8 @@ impl Queue {
         self.0.inner.lock().requeue(&batch.own);
     }
 
-    /// The proposals of a refused batch that no leader has ever accepted.
+    /// The sequence numbers of the proposals in a refused batch that no leader has ever accepted. They have certainly not been
+    /// applied, so their callers can be given a definite error. Call it after `refused`.
     pub(super) fn never_sent(&self, batch: &Batch) -> Vec<u64> {
         let inner = self.0.inner.lock();
         let is_unsent = |sequence: &&u64| inner.own.get(sequence).is_some_and(|own| !own.sent);
@@ -318,6 +331,8 @@ impl Queue {
 }
 
 impl Inner {
+    /// Puts the proposals back at the front of `waiting`, in the given order. Those that are already queued, or that have been
+    /// removed, are skipped.
     fn requeue(&mut self, sequences: &[u64]) {
         for sequence in sequences.iter().rev() {
             match self.own.get_mut(sequence) {

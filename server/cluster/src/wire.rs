@@ -4,6 +4,14 @@
 //! The two ends are symmetric. Sending consumes *credit*, which the other end returns once it has passed the bytes on. A wire that
 //! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on. An end that is
 //! *relaxed* does not wait for that in a flush.
+//!
+//! Each member has a `Wire`, which its link feeds with the frames that arrive, and a `WireEnd` for the code that uses the stream.
+//! Reading it through `AsyncRead` counts as passing the bytes on. The member that has a client's socket uses `poll_take` instead,
+//! and calls `passed_on` only after it has written the bytes to the client.
+//!
+//! When a session moves to another member, it *gives its client back* to the member that has the socket. This puts a boundary
+//! into the stream. The bytes before it are still output for the client. Those after it are the state of the client's stream,
+//! which the member with the socket reads itself.
 
 use std::io;
 use std::pin::Pin;
@@ -20,7 +28,7 @@ use crate::wire_frame::{Frame, WireId};
 
 /// The flow control window: the bytes per direction that may be sent but not passed on yet.
 pub const WINDOW_BYTES: usize = 32 * 1024;
-/// Credit is returned in portions of this size if the peer does not wait for flushes.
+/// If the peer does not wait for flushes, credit is returned only once this much has accumulated, which saves frames.
 const PART_BYTES: usize = WINDOW_BYTES / 2;
 
 /// How the other end has finished.
@@ -117,7 +125,8 @@ impl Wire {
         self.return_credit(&mut state);
     }
 
-    /// Returns all credit, or half a window per frame if the peer does not wait for flushes.
+    /// Sends the accumulated credit to the peer: at once if the peer waits for it in its flushes, and otherwise only when it has
+    /// reached half a window.
     fn return_credit(&self, state: &mut State) {
         let least = if state.peer_relaxed { PART_BYTES } else { 1 };
         if state.credit_to_return >= least {
@@ -156,7 +165,7 @@ fn wake(waker: &mut Option<Waker>) {
 pub enum TakeOutcome {
     /// Received bytes. The caller returns their credit with [`WireEnd::passed_on`].
     Bytes(BytesMut),
-    /// What follows is not for the client: see [`WireEnd::give_back`].
+    /// The peer has called [`WireEnd::give_back`], and all bytes for the client have been taken.
     Back,
     /// The other end has finished, and all its bytes have been taken.
     End(Ending),
@@ -180,6 +189,8 @@ impl WireEnd {
     /// Takes the received bytes without returning their credit.
     pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<TakeOutcome> {
         let mut state = self.0.state.lock();
+        // After the peer has given the client back, return the bytes before that boundary first, and `Back` at the next call. The
+        // bytes after the boundary stay in the buffer until then.
         match state.bytes_before_give_back.take() {
             Some(0) => return Poll::Ready(TakeOutcome::Back),
             Some(before) => {
@@ -280,6 +291,7 @@ impl WireEnd {
 impl Drop for WireEnd {
     fn drop(&mut self) {
         let peer_gone = self.0.state.lock().peer_gone;
+        // Remove the wire from its link, and tell the peer that it is broken unless the peer's end is gone already.
         self.0.send_queue.forget(self.0.id, !peer_gone);
     }
 }

@@ -88,6 +88,8 @@ impl Task {
     /// If this broadcast announces a join or leave, reports it to the cluster member that would take over the room.
     pub(crate) fn inform_successor(&self, frame: &Frame) {
         let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.with_jid);
+        // `joined_step` numbers the broadcast that first announced the occupant. It is still 0 in the presence of a join, unlike
+        // in later updates. The successor (`heir`) is told even if it is `Slow`, because nothing waits for its answer.
         let is_arrival = stanza.kind() == Kind::Presence && frame.joined_step == 0;
         if (is_arrival || is_unavailable_presence(stanza))
             && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
@@ -97,9 +99,11 @@ impl Task {
         }
     }
 
-    /// The occupants that the room's failed previous server had announced but not yet stored.
+    /// The occupants that the room's failed previous server had announced but not yet stored. Only their addresses are known, so
+    /// they are returned as `departed`, which makes the room announce them as gone when it is loaded.
     pub(crate) fn take_unstored(&self, stored: &[RoomOccupant]) -> Vec<RoomOccupant> {
         let peers = &self.shared.sessions.peers;
+        // There is no route to the mailboxes of a run that is dead or unknown.
         let is_dead = |run: Run| peers.mailboxes(run).is_none();
         let addresses = self.shared.recent.lock().take(&self.jid, is_dead);
         let nicks: HashSet<&str> = stored.iter().map(|one| one.nick.as_str()).collect();

@@ -1,6 +1,9 @@
 //! The servers that all lives of a run share: one with the hosts A and B, alone or as a cluster, and a remote one.
 //!
-//! A *life* is one random sequence of steps in the visibility test.
+//! A *life* is one random sequence of steps in the visibility test, which checks who gets to see which data.
+//!
+//! One HTTP endpoint plays three external programs: the push service, the filter `gate` that decides who may join a room, and the
+//! hook `copies` that gets the messages of host B. `serve` answers their calls.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -23,9 +26,13 @@ pub struct Site {
     remote_token: String,
     /// For each local host, a token that can read only its archives.
     archive_tokens: Vec<String>,
+    /// The push notifications and hook events that have arrived, and the addresses that the filter must refuse.
     pub records: SharedRecords,
+    /// The number of the next life, which keeps its names apart from those of other lives.
     pub lives: AtomicUsize,
+    /// The names of the *routes*, the ways in which data can reach a reader, on which leaks do not fail the test.
     pub unchecked_routes: Vec<String>,
+    /// Holds the task that runs `serve`, so that it stops when the site is dropped.
     receivers: tokio::task::JoinSet<()>,
 }
 
@@ -50,6 +57,7 @@ impl Site {
     pub async fn start(members: Option<u8>) -> Result<Self> {
         let hooks = Webhook::start().await?;
         let far = Host::Remote.domain();
+        // Each side's configuration needs the other's port. The remote server is therefore only planned here, and started below.
         let remote = Server::plan(Eider, &format!("[[hosts]]\nname = '{far}'\n[federation]"))?;
         let config = format!(
             "archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{}\
@@ -82,7 +90,8 @@ impl Site {
         Ok(site)
     }
 
-    /// The hosts are stored in the database, so that steps can change their options.
+    /// Creates the ban list, and adds the hosts A and B. They are stored in the database instead of the configuration file, so
+    /// that steps can change their options.
     async fn add_hosts(&mut self, hook_url: &str) -> Result<()> {
         self.add_account(Host::A, BAN_LIST_OWNER).await?;
         let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;

@@ -3,6 +3,12 @@
 //!
 //! A batch can be repeated at any time. Messages are deduplicated by their old ids (`messages.rs`). Other records become
 //! key-value pairs, each with a *mark*: a stored digest of the value that was last imported (`merge.rs`).
+//!
+//! A mark also names the last pass that contained its value. After an owner's last batch, a value whose mark is from another pass
+//! is *stale*: the old server no longer has it, so it is removed (`removals.rs`).
+//!
+//! The `ImportOutcome` lists records by their index in the batch: as `stored`, as `skipped` with a reason, or in `notes` if they
+//! were stored with a change. A record that is neither stored nor skipped had been imported before.
 
 mod account;
 mod convert;
@@ -75,6 +81,7 @@ impl ImportOutcome {
         self.skipped.push(ImportSkip { index, reason });
     }
 
+    /// The result for an owner that cannot be opened. Unless the database has failed, the whole batch is refused with the reason.
     fn refusal(problem: Problem) -> Result<ImportOutcome, Failure> {
         match problem {
             Problem::Skip(reason) => Ok(ImportOutcome {
@@ -85,7 +92,8 @@ impl ImportOutcome {
         }
     }
 
-    /// Lists each record once. A record with several values counts as skipped only if none of its values was stored.
+    /// Lists each record once. A record with several values counts as skipped only if none of its values was stored. If some
+    /// were, the reasons for skipping the others become notes. Notes about records that were not stored now are dropped.
     fn deduplicated(mut self) -> ImportOutcome {
         self.stored.sort_unstable();
         self.stored.dedup();
@@ -139,6 +147,7 @@ async fn store(
     outcome: &mut ImportOutcome,
 ) -> Result<(), Error> {
     let (mut values, mut messages) = (Vec::new(), Vec::new());
+    // Messages of erased accounts must not be stored, nor those that were exported from this same archive.
     let unwanted = ImportExclusions::load(owner, &batch.records, erased).await?;
     for (record, index) in batch.records.iter().zip(0..) {
         if let Some(reason) = unwanted.reason(owner, record) {
@@ -160,14 +169,17 @@ async fn store(
                     // unusable then exists, but stays locked.
                     outcome.stored.retain(|stored| *stored != index);
                     outcome.skip(index, reason);
+                    // The old server still has this record, so a version that an earlier pass has imported must not become stale.
                     removals::protect(owner, batch.pass, record).await?;
                 }
             },
         }
     }
     merge::values(owner, batch.pass, values, outcome).await?;
+    // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;
     messages::store(owner, batch.pass, messages, outcome).await?;
+    // An earlier pass may have stored room messages that have since been retracted on the old server.
     retractions::apply(owner, &batch.records).await?;
     // The pass has sent all of the owner's records, so values that only earlier passes had are removed, except the kinds in
     // `keep`.

@@ -2,6 +2,11 @@
 //!
 //! Rows are numbered by *position*, and are read in *windows*, which are ranges of positions. Read markers, retractions and
 //! corrections are newer than the messages that they name, so the scan meets them first and remembers them until it gets there.
+//!
+//! The caller reads the rows of `Scan::window` from storage and passes them to `advance`, until the scan `is_done`. That is
+//! usually when it has found the latest message and has reached the messages that were read. A message counts as read if the user
+//! has sent a marker for it or for a later one, or has replied after it. The result is a `Summary`. An earlier scan's summary can
+//! stand in for the older rows, so that only the new rows are read.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -65,17 +70,20 @@ pub(super) struct Scan {
     hidden_up_to: Position,
     /// The result of an earlier scan, for the rows below the window.
     earlier: Option<Summary>,
-    /// Messages up to this position have been read.
+    /// Messages up to this position have been read. In a room, that includes those from before the account took part.
     pub read_up_to: i64,
-    /// The ids in the account's markers.
+    /// The ids of the messages that the account's read markers name.
     marked: HashSet<String>,
-    /// The ids of retracted messages that have not been reached yet, each with the `is_own_side` of its retraction.
+    /// The ids of retracted messages that have not been reached yet, each with whether the account itself has sent the retraction
+    /// in a one-to-one chat (`is_own_side`).
     retracted: HashSet<(String, bool)>,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
     /// The occupants whose messages are left out.
     blocked: Vec<String>,
     rows_read: u32,
+    /// The result so far: the time and position of the latest message, the positions of the unread ones (newest first), and
+    /// `edits`, which pairs a message's position with that of its newest correction.
     pub found: Summary,
     pub is_done: bool,
 }
@@ -132,7 +140,8 @@ impl Scan {
         self.window.peer.is_none()
     }
 
-    /// Processes the rows of the current window, and selects the next one.
+    /// Processes the rows of the current window, and selects the next one. `account` is the bare JID of the user whose
+    /// conversation this is, and `ids` computes the stanza-ids by which a room's messages are named.
     pub fn advance(&mut self, page: &ArchivePage, account: &str, ids: &StanzaIds) {
         for row in page.rows.iter().rev() {
             self.process(row, account, ids);
@@ -166,6 +175,8 @@ impl Scan {
         }
     }
 
+    /// Applies the remembered markers, retractions and corrections to a row. Then remembers the row if it is one of those, or
+    /// adds it to the result if it is a message.
     fn process(&mut self, row: &ArchivedRow, account: &str, ids: &StanzaIds) {
         let parsed = Stanza::parse_stored(row.bytes.clone());
         let Some(stanza) = parsed.ok().filter(|stanza| !stanza.is_error()) else {
@@ -179,6 +190,7 @@ impl Scan {
         let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
         for id in self.ids_of(row, &stanza, ids).into_iter().flatten() {
+            // In a chat, the account's markers name the contact's messages, never its own.
             is_marked |= !is_own_side && self.marked.contains(&id);
             is_retracted |= self.retracted.remove(&(id, is_own_side)) && !is_room;
         }
@@ -203,11 +215,13 @@ impl Scan {
             if !is_own && row.pos.0 > self.read_up_to {
                 self.found.unread.push(row.pos.0);
             }
+            // Only the latest message and the newest unread one are ever shown, so only their corrections are kept.
             if let Some(edit) = edit.filter(|_| self.found.may_show(row.pos.0)) {
                 self.found.edits.push((row.pos.0, edit));
             }
         } else if let Some(id) = corrected_id(&stanza).filter(|_| has_content(&stanza)) {
-            // Some clients name their previous correction instead of the original.
+            // This row is a correction. Some clients name their previous correction instead of the original, so it may have been
+            // corrected itself. In that case, pass the position of the newer correction, `edit`, on to the message that it names.
             let newest = self.edits.entry((id, author.to_owned())).or_default();
             *newest = edit.unwrap_or(row.pos.0).max(*newest);
         }
@@ -226,7 +240,8 @@ impl Scan {
         ids.into_iter().flatten().filter_map(take).max()
     }
 
-    /// The ids by which a newer marker or retraction can refer to a row.
+    /// The ids by which a newer marker or retraction can refer to a row: the stanza-id in a room, and the sender's id and
+    /// origin-id in a chat. They are not computed if no marker or retraction is waiting for a match.
     fn ids_of(&self, row: &ArchivedRow, stanza: &Stanza, ids: &StanzaIds) -> [Option<String>; 2] {
         if self.marked.is_empty() && self.retracted.is_empty() {
             [None, None]

@@ -2,6 +2,14 @@
 //!
 //! A session's *privacy state* (`Privacy`) has the privacy list that applies to it, the roster entries that the list needs, and
 //! whether it is invisible. A `Transition` is that state before and after a change.
+//!
+//! The list that applies is the session's *active* list if it has chosen one, and otherwise the account's *default* list. A
+//! change can hide the session from a contact or reveal it, and can do the same to the contact's presence. Neither side would
+//! notice, so the server *corrects* presence: it sends unavailable presence for whoever has become hidden, and the current
+//! presence of whoever has become visible.
+//!
+//! In a subscription, `from` means that the contact sees the account's presence, and `to` that the account sees the contact's.
+//! `own` is always the roster and the cached data of the session's own account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,7 +76,7 @@ impl Presence {
             changed.extend(transition.map(|transition| (session, transition)));
         }
         drop(lock);
-        // Deliver the stored messages that the previous active list may have denied.
+        // A session's previous active list may have denied messages, which then stayed in storage. Have them delivered now.
         self.sessions.with(account.as_str(), |entry| {
             if let Some(entry) = entry.filter(|_| {
                 changed
@@ -97,7 +105,8 @@ impl Presence {
         });
     }
 
-    /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster. Called under the roster's lock.
+    /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster, because they match contacts by group
+    /// or by subscription. Called under the roster's lock, so presence is corrected in the background.
     pub(super) fn apply_roster_push(self: &Arc<Self>, account: &BareJid, query: &Element) {
         // Cached lists that refer to the roster hold a copy of its entries. An account that is not cached may have such lists
         // too.
@@ -172,6 +181,8 @@ impl Presence {
             }
             presence.is_some()
         });
+        // Contacts saw the invisible session as offline already. Only hooks, the account's own sessions and the server's
+        // extensions (`watchers`) must learn that it is no longer available.
         if was_available {
             let gone = unavailable_of(&session.full);
             self.sessions.hooks.presence(&session.full, &gone);
@@ -211,7 +222,8 @@ impl Presence {
         Ok(())
     }
 
-    /// Whether directed presence to this address may be for a room. Privacy list items for presence do not apply to rooms.
+    /// Whether directed presence to this address may be for a room. Privacy list items for presence do not apply to rooms. A
+    /// remote room cannot be recognised, so any remote full JID counts as one, unless it belongs to a subscribed contact.
     fn may_be_room(&self, own: &AccountData, to: &Jid) -> bool {
         let is_contact = || own.contacts.state(to.bare_str()).from();
         self.is_room(to) || (!to.is_bare() && self.remote_domains.has(to) && !is_contact())
@@ -242,7 +254,8 @@ impl Presence {
         }
     }
 
-    /// Updates what outlives the session: the account's last activity, and the data for presence after a crash.
+    /// Updates what outlives the session. Its *session record* is a stored row that shows, after a crash, who must be sent its
+    /// unavailable presence.
     fn record_privacy_change(&self, session: &SessionHandle, (before, after): &Transition) {
         if session.is_recorded() {
             self.records.note(session);
@@ -250,7 +263,9 @@ impl Presence {
         let Some(account) = session.account.filter(|_| session.presence().is_some()) else {
             return;
         };
+        // In a cluster, remember the change, so that presence is sent again to those who saw the session if their home fails.
         self.note_change_from(session, Some(before.clone()));
+        // To its contacts, a session that begins to hide has gone offline, so this is the account's last activity (XEP-0012).
         if after.is_hiding() && !before.is_hiding() {
             self.last_activities.note(account, String::new());
         }
@@ -288,7 +303,8 @@ impl Presence {
             }
         }
         let denies = |state: &Privacy| state.denies(owner, &to, Traffic::PresenceIn);
-        // If the contact's presence is now denied, show the contact as unavailable. If it is allowed again, show it as it is.
+        // If the contact's presence is now denied, show each of its resources as unavailable (`Withdrawn`). If it is allowed
+        // again, send only its current presence.
         let prelude = match (denies(before), denies(after)) {
             (false, true) if old_state.to() => Prelude::Withdrawn,
             (true, false) if old_state.to() => Prelude::Nothing,

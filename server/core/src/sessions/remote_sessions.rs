@@ -4,6 +4,10 @@
 //! A remote session is a [`SessionHandle`] with the real session's key, whose mailbox forwards to the real session. Code that
 //! answers a local session can therefore answer a remote one too. The real session accepts everything that is forwarded, and
 //! reports when its mailbox is full. The remote session then refuses stanzas as the real one would.
+//!
+//! Every member plays both roles. As a home, it *exports* a session with `describe`, and receives stanzas for it in `take_push`.
+//! As the other member, it *imports* that description with `guest`, which returns the remote session. The home reports back
+//! through `is_full` and `is_gone`. The records of exports and imports are weak references, and keep no session alive.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
@@ -49,7 +53,7 @@ struct HomeForwarder {
     run: Run,
     /// Identifies the real session within the cluster.
     key: u64,
-    /// See `Sessions::epoch`.
+    /// Orders the homes that a session has had: the higher epoch is the more recent home (`Sessions::epoch`).
     epoch: u64,
     /// The route to the sessions of `run`. `None` if that run is dead or unknown.
     mailboxes: Option<Mailboxes>,
@@ -107,6 +111,8 @@ impl Outlet for HomeForwarder {
         }
         let origin = ORIGINS.iter().position(|origin| *origin == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
+        // The stanza waits in a backlog until the next flush, and is refused if that is too large. The flag marks an answer to
+        // the session's own request, which has a separate limit.
         let is_queued = mailboxes.put(
             self.key,
             origin as u8,
@@ -297,8 +303,9 @@ impl Sessions {
         guest
     }
 
-    /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. A single
-    /// server needs no seat, and records only the directed presence, without a limit.
+    /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. That
+    /// record is called a *seat*, and lets the session rejoin the room after a failover. A single server needs no seat, and
+    /// records only the directed presence, without a limit.
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {
             Some(run) => {
@@ -317,6 +324,7 @@ impl Sessions {
     /// Delivers a stanza that `run` has forwarded to a local session. Returns the session if it still exists.
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
         let Some(session) = self.remote_sessions.described_session(key) else {
+            // The session has ended. If its entry has not been pruned yet, it still has the account that the report needs.
             let account = self
                 .remote_sessions
                 .exported
@@ -333,6 +341,8 @@ impl Sessions {
             position: push.position,
             ..Delivery::copy(push.stanza.clone())
         };
+        // The sender already counts the stanza as queued, so the limit does not apply to it, unless it is a copy. `Full` tells
+        // the sender to stop.
         match session.mailbox.push_over_limit(delivery) {
             Ok(()) => {}
             Err(Refused::Closed) => {
@@ -362,6 +372,8 @@ impl Sessions {
         };
         peers.notify_run(run, &report);
         tasks::spawn(async move {
+            // Wait until the session has taken nearly everything out of its mailbox, and then until half of the limit is free.
+            // Stanzas that were taken out count against the limit until they are written or acknowledged.
             session.mailbox.wait_until_drained().await;
             session.mailbox.half_empty().await;
             report.is_full = false;

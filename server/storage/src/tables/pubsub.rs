@@ -1,7 +1,15 @@
 //! The pubsub tables.
 //!
-//! When an account is removed, `Removed` rows are deleted. `Kept` rows outlast even its erasure, for the given reason. In SQL,
-//! `{jid}` stands for the account, `{host}` for an erased host, and `{find}` for the function that locates a substring.
+//! Each declaration lists a table's columns, of which the first `key` form the primary key, and says whose data the table holds.
+//! Except in `pubsub_node`, where it is the name, the column `node` has a node's id. A node's `service` is the domain of a pubsub
+//! service, or an account's bare JID for PEP.
+//!
+//! `account` selects the rows that concern an account, either by a column with its JID (`Address`) or by a condition (`Where`).
+//! `Removed` rows are deleted when the account is removed. `Kept` rows outlast even its erasure, for the given reason. `host`
+//! says what happens when a host is erased: `WithOwner` rows are deleted with the host's accounts and nodes, and `Matching` rows
+//! by the given condition. `export` says whether `eider export` writes the account's rows, and if not, why.
+//!
+//! In SQL, `{jid}` stands for the account, `{host}` for an erased host, and `{find}` for the function that locates a substring.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
