@@ -2,13 +2,18 @@
 //! Does no I/O. All times are on the leader's clock. `LEASE` is 6 s, `LEASE_MARGIN` 0.5 s and `SUSPEND_EARLY` 1 s. A run may
 //! announce a *failure timeout*, by which it agrees to be declared dead sooner than after a whole lease.
 //!
-//! The holder of a lease uses it for `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum
-//! response after the leader received the renewal, so any later leader took office after it was sent. Each leader waits
-//! `LEASE + LEASE_MARGIN` from the later of taking office and the last receipt. By then the holder has stopped, if both clock rates
-//! are within one percent. The remaining 0.87 s also covers a leader that learns slightly late that it was deposed.
+//! A run must have stopped using its lease before any leader declares it dead. The run uses the lease for `LEASE - LEASE_MARGIN`
+//! (5.5 s), counted from when it sent the last renewal that was granted. A leader waits for `LEASE + LEASE_MARGIN` (6.5 s),
+//! counted from when it last received a renewal, or from when it took office if that is later.
 //!
-//! With a failure timeout, the holder uses its lease for that timeout minus `SUSPEND_EARLY`, and the leader waits at least the
-//! timeout minus `HEAD_START`, from the same moments. The difference of 250 ms is three times the possible clock drift.
+//! The leader's count never starts before the run's. That holds for a later leader too, which has not seen the renewal: a renewal
+//! is granted only after a quorum has confirmed the current leader again, so any later leader took office after it was sent. The
+//! two periods differ by one second. If both clock rates are within one percent, at least 0.87 s of that remain, which also
+//! covers a leader that learns slightly late that it was deposed.
+//!
+//! With a failure timeout, both sides count from the same moments, but for less time. The run uses its lease for the timeout
+//! minus `SUSPEND_EARLY`. The leader waits for the whole timeout, or for `HEAD_START` (750 ms) less if the run was the previous
+//! leader. That leaves at least 250 ms, which is three times the possible clock drift.
 //!
 //! Once a leader has proposed a run's death, it refuses that run's renewals, even before the entry is committed. A later leader
 //! has either applied the death already, or never will.
@@ -23,11 +28,11 @@ use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(2);
 /// Like `PAUSE_THRESHOLD`, but for failure timeouts, which have a smaller margin.
 const LATE_THRESHOLD: Duration = Duration::from_millis(750);
-/// A new leader waits this much less than the previous leader's failure timeout, unless that member has renewed its lease in the
-/// new term. The previous leader was already silent for this long before the election.
+/// How much sooner than after its failure timeout a new leader may declare the previous leader dead. The previous leader was
+/// already silent for this long before the election. This no longer applies once it has sent a renewal in the new term.
 const HEAD_START: Duration = SUSPEND_EARLY.saturating_sub(Duration::from_millis(250));
 
-/// A live run that has announced a failure timeout.
+/// A live run that has announced a failure timeout. An `Incarnation` is the number that identifies a run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RunTimeout {
     pub(super) run: Incarnation,
@@ -50,11 +55,12 @@ pub(super) enum Receipt {
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     term: u64,
-    /// When this member was elected, or last resumed after a pause.
+    /// When this member was elected, or last resumed after a pause. Whole leases are counted from no earlier than this.
     leading_since: Duration,
     /// When the ledger was last used in this term. A long interval reveals a pause.
     last_active: Duration,
-    /// Since when this leader has had a quorum and run its checks on time. Earlier missed renewals may be its own fault.
+    /// Since when this leader has had a quorum and run its checks on time. Failure timeouts are counted from no earlier than
+    /// this, because renewals that were missed before may be the leader's own fault.
     responsive_since: Duration,
     /// When `timed_out` last ran.
     last_timeout_check: Duration,
@@ -67,7 +73,8 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// Records that this member leads `term` at `now`. Returns `false` if that term has ended.
+    /// Records that this member leads `term` at `now`. Returns `false` if that term has ended. A new term starts with an empty
+    /// record, because another leader may have granted renewals in between.
     fn note_leading(&mut self, term: u64, now: Duration) -> bool {
         if term < self.term {
             return false;
@@ -182,6 +189,7 @@ impl Ledger {
         (dead, next)
     }
 
+    /// Refuses the renewals of a run that is about to be reported dead, so that it cannot get a new lease before that is applied.
     fn expire(&mut self, incarnation: Incarnation) {
         if self.condemned.insert(incarnation) {
             tracing::info!(%incarnation, term = self.term, "a member has stopped renewing its lease");

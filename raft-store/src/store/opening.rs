@@ -2,7 +2,14 @@
 //!
 //! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. The *identity*
 //! is a file with the member's id, whether a log was ever opened here (`begun`), and the cluster that it chose to found or join.
-//! The *link* is this member's connections to all peers, each of which starts with a *hello* message.
+//! The *link* is this member's connections to all peers, each of which starts with a *hello* message. A *run* is one process of a
+//! member. It registers with the leader under a random *nonce*, and is given a number, its *incarnation*.
+//!
+//! The components are built around the `Core`, which runs Raft. The `Server` answers peers, and passes their Raft requests to the
+//! core through the `Inbox`. Writes wait in the `Queue` until the `Proposer` appends them to the log or forwards them to the
+//! leader, and their callers wait in `Waiters`. Linearizable reads wait in `Rounds` until a quorum has confirmed the leader.
+//! `Leases` renews this run's lease, and on the leader it also declares silent runs dead. The `Reconciler` lets the leader choose
+//! the voters, and `HandOver` transfers the leadership. `Running` bundles the components that the server needs.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -44,6 +51,11 @@ pub fn open(
 
 /// Does not wait for a cluster: `Bootstrap` resumes, founds or joins one in the background, while `Search` discovers the
 /// addresses of other members.
+///
+/// After `identity.begin`, a missing log is an error instead of the sign of a new member. Until `server.begin`, the server
+/// refuses all requests from peers. `formats` is the range of the cluster's data formats that this build can read, and `tracker`
+/// holds the status that `Store::founding_status` reports. `step_down_when_full` makes a leader whose disk is full transfer the
+/// leadership to a voter with free space.
 async fn start(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatch), Error> {
     let disk = parts.disk.clone();
     let mut identity = Identity::open(&*disk, &settings.dir, &*parts.random)?;
@@ -153,7 +165,8 @@ async fn update_address_book(core: Core, book: AddressBook, link: Arc<dyn Link>)
             rows.map(|(id, row)| (id, row.info.addresses.clone()))
                 .collect(),
         );
-        // A member's runs have increasing incarnation numbers. The link drops application data from runs below this one.
+        // A member's runs have increasing incarnation numbers, and its row has the latest. If that run is dead, only a later one
+        // is valid. The link drops application data from the runs below the lowest valid one.
         let lowest_valid = |row: &state::Member| {
             if row.live {
                 row.incarnation
@@ -188,6 +201,7 @@ fn run(
         link: link.clone(),
     };
     tasks.spawn(proposer.run());
+    // The registrar registers this run with the leader, to obtain its incarnation.
     let registrar = Registrar {
         core: core.clone(),
         waiters: waiters.clone(),
@@ -216,6 +230,7 @@ fn run(
         closed.closed().await;
         drop(keep_alive);
     });
+    // Compaction schedules snapshots, and purges the log entries that they cover.
     let compaction = Compaction::new(core, settings.clone(), parts.spawner.clone());
     tasks.spawn(compaction.run(move || waiters.is_closed()));
 }

@@ -1,6 +1,15 @@
 //! The `Sink` of `eider import`: it stores all records in a temporary SQLite database, to check and sort them with constant memory.
 //!
 //! SQLite creates the file with private permissions and unlinks it at once, so no password stays behind after `kill -9`.
+//!
+//! The readers of other servers' data pass each record to the sink with its *owner*: an account, a room or, with an empty name,
+//! the host. A *source* is one path on the command line. Records that cannot be imported are *skipped*, and counted for the
+//! report.
+//!
+//! An import can be repeated, and then removes what the old server no longer has. That is safe only if the data is complete, so
+//! this file also records which kinds of data a source *covers*, that is, contains completely, and which kinds are *unread*
+//! because a record of them was skipped. A source covers a kind on a host if its reader says so with `covers`, or if it has a
+//! record of that kind there, other than an account.
 
 mod batches;
 mod checks;
@@ -35,7 +44,8 @@ const COUNTS_MAX: usize = 200_000;
 /// uploads, and `size` is that of an uploaded file. `member` has the members of shared groups, by the `key` of their group.
 ///
 /// `unread` lists the kinds of data that could not be read completely; an empty host or name stands for all. `present` lists the
-/// kinds that each source has for each owner, and `covered` those that a source has completely (see `coverage`).
+/// kinds of which each source has records for each owner, and `covered` the kinds that each source covers. A row of `covered`
+/// with an empty name applies to those owners on the host for which the same source has a row in `present`.
 const SCHEMA: &str = "
     PRAGMA temp_store = FILE;
     PRAGMA page_size = 16384;
@@ -105,6 +115,7 @@ pub fn set_directory(directory: &Path) -> Result<(), Error> {
 
 impl Staging {
     pub fn new(only_host: Option<&str>) -> Result<Staging, Error> {
+        // An empty path makes SQLite create a temporary database.
         let db = Connection::open("")?;
         db.execute_batch(SCHEMA)?;
         db.set_prepared_statement_cache_capacity(32);
@@ -252,6 +263,7 @@ impl Staging {
             _ => (0, 0),
         };
         let digest = fingerprint(json);
+        // A record without a key of its own is identified by its whole content.
         let key = record.key().map_or(digest, |key| fingerprint(&key));
         let sql = "INSERT INTO record VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
         self.run(
@@ -327,6 +339,7 @@ impl Sink for Staging {
         if is_head && let Some(problem) = self.merge_head(id, &owner.name, &mut record)? {
             return self.skip_of(place, owner, kind, &format!("{}: {problem}", owner.name));
         }
+        // This adds the kind to `present`.
         self.note_kind(id, kind)?;
         let json = match serde_json::to_string(&record) {
             Ok(json) if json.len() <= RECORD_BYTES_MAX => json,
@@ -366,9 +379,9 @@ impl Sink for Staging {
         if self.counts.len() > COUNTS_MAX {
             return Err(Error::invalid(place, "the data names too many hosts"));
         }
-        // One bad offline message without an owner must not mark the whole host as incomplete. A repeated import would then keep
-        // all offline messages, including those that the old server has since delivered. A whole skipped file (line 0) does
-        // count.
+        // A skipped record makes its kind unread, for its owner or, if it has none, for the whole host. The exception is a single
+        // offline message without an owner. A repeated import would otherwise keep all of the host's offline messages, including
+        // those that the old server has since delivered. A whole skipped file (line 0) does count.
         if kind != Kind::Offline || !owner.name.is_empty() || place.line == 0 {
             let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
             let sql = "INSERT OR IGNORE INTO unread VALUES (?, ?, ?)";
@@ -382,6 +395,7 @@ impl Sink for Staging {
         self.cover(owner, kinds)
     }
 
+    /// Records that the owner's records so far may be only a part of its data, so that their absence proves nothing.
     fn excerpt(&mut self, owner: &Owner) -> Result<(), Error> {
         let (id, _) = self.owner_id(owner)?;
         // Without rows in `present`, the kinds that this source covers for the whole host do not apply to this owner.

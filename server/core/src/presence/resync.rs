@@ -4,7 +4,13 @@
 //! local users are still occupants (XEP-0410). The server is pinged for as long as a local session depends on it. Waiting until
 //! somebody writes to it would leave users looking at a room in which nothing seems to happen.
 //!
-//! A session joins a room by sending it directed presence, so `directed()` includes its occupant addresses in rooms.
+//! There are two stages. First, the `on_` methods note which domains, slots or sessions may have lost presence, and the task
+//! `resync_after_outages` finds the sessions that depend on each domain, which form its `Outage`. Then one task for each domain
+//! waits until it is reachable, and repairs those sessions. A *slot* is a group of domains that one cluster member serves.
+//!
+//! A session joins a room by sending it directed presence, so `directed()` includes its occupant addresses in rooms. A session is
+//! available if it has a `priority()`. In a subscription's state, `to()` means that the user sees the contact's presence, and
+//! `from()` that the contact sees the user's.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -27,6 +33,7 @@ use super::broadcast::probe;
 use super::{Presence, send_as_copy, unavailable_of};
 use crate::sessions::SessionHandle;
 
+/// The pause after lost domains have caused a scan of all sessions. Domains that are lost meanwhile share the next scan.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of sessions after which a scan yields.
 const SESSIONS_AT_ONCE: usize = 256;
@@ -34,7 +41,7 @@ const SESSIONS_AT_ONCE: usize = 256;
 const STANZA_INTERVAL: Duration = Duration::from_millis(2);
 /// The most domains that wait to be resynchronised.
 const DOMAINS_MAX: usize = 10_000;
-/// How often an unresponsive room is pinged. If its server is down again, that starts a new outage.
+/// The number of pings that an unresponsive room is sent. If its server is down again, that starts a new outage.
 const ROOM_PING_ATTEMPTS: usize = 3;
 
 /// A domain that waits to be resynchronised.
@@ -172,6 +179,7 @@ impl Presence {
             if number % SESSIONS_AT_ONCE == SESSIONS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }
+            // An unavailable session exchanges no presence with its contacts, so only its directed presence counts.
             let own = match session.priority() {
                 Some(_) => self.load_account_retrying(&session.bare).await,
                 None => Default::default(),
@@ -182,6 +190,7 @@ impl Presence {
                 .map(|contact| contact.jid.to_jid())
                 .chain(session.directed());
             for jid in addresses.filter(|jid| is_lost(jid.domain())) {
+                // `has` is true for remote servers and for external components, but only remote servers are resynchronised.
                 if self.remote_domains.has(&jid) && config.component(jid.domain()).is_none() {
                     self.outages.add(jid.domain(), session);
                 }
@@ -196,8 +205,8 @@ impl Presence {
         let sessions = outage.filter(|_| is_reachable).unwrap_or_default().sessions;
         let (mut probed, mut pings) = (HashSet::new(), JoinSet::new());
         for session in sessions.values().filter_map(Weak::upgrade) {
-            // Schedule an update of the session's stored record, which shows after a crash who must be sent its unavailable
-            // presence.
+            // Schedule an update of the session's stored record. If this server crashes, that record shows who must be sent the
+            // session's unavailable presence.
             self.records.note(&session);
             // One available session probes for the whole account. `probes()` is false for an invisible session that wants none.
             let should_probe = session.priority().is_some()
@@ -218,6 +227,7 @@ impl Presence {
     /// Waits until the domain's server answers. Returns false if it never will, or if no session depends on it any more.
     async fn wait_until_reachable(&self, domain: &str) -> bool {
         for failures in 1.. {
+            // The pause grows with each failure. It ends early if the remote server opens a stream, which shows that it is back.
             let pause =
                 (self.config.borrow().federation).pause(failures, random::random_fraction());
             let stream_opened = self
@@ -228,6 +238,7 @@ impl Presence {
                 .get(domain)
                 .map(|outage| outage.stream_opened.clone());
             let _ = tokio::time::timeout(pause, stream_opened.unwrap_or_default().notified()).await;
+            // Forget the sessions that have ended. The host of any remaining one serves as the sender of the ping.
             let dependent = self
                 .outages
                 .state
@@ -247,6 +258,8 @@ impl Presence {
             let answer = self
                 .remote_domains
                 .ask_now(|id| ping::request(id, &host, domain));
+            // A domain that is not found is given up, and a timeout or a lack of resources is retried. Any other outcome, even an
+            // error, counts as an answer from the server.
             match answer.await.map_err(|error| error.condition) {
                 Err(StanzaCondition::RemoteServerNotFound) => break,
                 Err(StanzaCondition::RemoteServerTimeout | StanzaCondition::ResourceConstraint) => {
@@ -303,6 +316,9 @@ impl Presence {
                     .ask_now(|id| disco::request(id, from, room, None));
                 asked.await.is_err_and(|error| is_gone(&error))
             }
+            // The room forwards an occupant's ping to its client, so a result or one of the first two errors means that the user
+            // is still there. The other three leave it open, and the user then stays. Any other error is the room's refusal of a
+            // non-occupant.
             Ok(_)
             | Err(
                 StanzaCondition::ServiceUnavailable

@@ -1,7 +1,13 @@
 //! Changes to pubsub nodes on PostgreSQL. Each runs in its caller's transaction.
 //!
-//! A node's items and queued notifications (*events*) are numbered from one counter, `item_seq`. A *floor* is a number up to
-//! which the node has no events, so that reading its queue can start there. A floor of 0 is always valid.
+//! A node's items and queued notifications (*events*) are numbered from one sequence, by the SQL function `pubsub_next_seq`. A
+//! *floor* is a number up to which the node has no events, so that reading its queue can start there. A floor of 0 is always
+//! valid.
+//!
+//! Normally `item_seq` in the node's row is the last number used, and triggers keep the size of its items in `bytes`. But while a
+//! backup's snapshot is open, each read of the row must pass all of its old versions. So a *busy* node, which has used 100
+//! numbers, reserves a range of numbers by raising `item_seq` once. It then counts the numbers, and the changes of its size, in
+//! its row of `pubsub_counter`. The migration `0042_pubsub_counters.sql` has the functions and triggers.
 
 use sqlx::AssertSqlSafe;
 
@@ -118,6 +124,8 @@ async fn create(
     node_id.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
+/// Replaces a node's configuration if it still has this `version`, and applies the new retention limits. `extra` has a
+/// notification and moves between collections for the same transaction. Returns the ids of the items that no longer fit.
 pub(super) async fn configure(
     lease: &mut Lease,
     service: &str,
@@ -148,8 +156,7 @@ pub(super) async fn configure(
     trim(lease, node, retention.items).await
 }
 
-/// The size of a service's items. A busy node, whose `item_seq` has passed 100, records further changes of its size in
-/// `pubsub_counter` instead of its own row.
+/// The size of a service's items: each node's `bytes`, plus the change that a busy node has since counted in `pubsub_counter`.
 pub(super) async fn stored_bytes(lease: &mut Lease, service: &str) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(bytes), 0)::bigint + coalesce(sum(CASE WHEN item_seq > 100 THEN
                (SELECT c.bytes FROM pubsub_counter c WHERE c.node = n.id ORDER BY c.seq DESC LIMIT 1) END), 0)::bigint
@@ -171,7 +178,8 @@ pub(super) async fn delete(
         // The queue limit does not apply to a node's last event.
         add_events(lease, node, &[notification]).await?;
     }
-    // The node stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name.
+    // The node stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name. `pubsub_gone`
+    // lists it for `remove_node_step`. If it is a collection, its children are detached from it.
     for sql in [
         "UPDATE pubsub_node SET service = service || '/' || id::text WHERE id = $1",
         "INSERT INTO pubsub_gone (node) VALUES ($1)",
@@ -229,12 +237,14 @@ pub(super) async fn publish_within(
     };
     if has_size_limit {
         let after = stored_bytes(lease, service).await?;
+        // A service that is already over its limit may still replace an item with one that is no larger.
         if after > before && after > conditions.service_bytes {
             return Err(Error::Full("the items of a pubsub service"));
         }
     }
     if let Some(notification) = notification {
         enqueue(lease, node, floor, &notification.message).await?;
+        // `retraction` builds the notification about the old items that have made room for this one.
         if let Some(retraction) = notification
             .retraction
             .as_ref()
@@ -260,6 +270,7 @@ async fn publish(
         return Ok(None);
     };
     if !conditions.replaces_others {
+        // Publishers are compared by their bare JIDs.
         let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND id = $2
                    AND split_part(publisher, '/', 1) <> split_part($3, '/', 1)";
         let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
@@ -304,13 +315,15 @@ async fn set_max_age(lease: &mut Lease, node_id: i64, seconds: Option<u32>) -> R
     lease.execute(statement).await.map(drop)
 }
 
+/// Deletes up to `limit` items that are older than the node's maximum age, and returns their number. An age that was recorded for
+/// an earlier version of the configuration is ignored.
 pub(super) async fn expire(
     lease: &mut Lease,
     node: i64,
     limit: u32,
     now: Timestamp,
 ) -> Result<u64, Error> {
-    // Lock the node first, in the same order as `publish`.
+    // Lock the node before its items, as `publish` does, so that the two cannot deadlock.
     let sql = "SELECT e.seconds FROM pubsub_node n JOIN pubsub_expiry e ON e.node = n.id AND e.version = n.version
                WHERE n.id = $1 FOR UPDATE OF n";
     let seconds: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(node)).await?)?;
@@ -324,6 +337,7 @@ pub(super) async fn expire(
     lease.execute(statement.bind(i64::from(limit))).await
 }
 
+/// Deletes these items, and returns the ids of those that existed, in the order of `ids`.
 pub(super) async fn retract(
     lease: &mut Lease,
     service: &str,
@@ -386,7 +400,9 @@ pub(super) async fn subscribe(
     if count.unwrap_or(0) >= i64::from(subscriptions_max) {
         return Err(Error::Full("subscriptions of the pubsub node"));
     }
-    // The subscriber gets only the events with numbers above `since`, and so none that are already queued.
+    // The subscriber gets only the events with numbers above `since`, and so none that are already queued. A busy node's
+    // `item_seq` is the end of its reserved range, so a trigger on this insert ends the reservation, and the next event gets a
+    // higher number.
     let sql = "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                SELECT id, $2, $3, $4, $5, $6, item_seq FROM pubsub_node WHERE id = $1 ON CONFLICT DO NOTHING";
     match lease.execute(bind_subscription(sql, node, new)).await? {

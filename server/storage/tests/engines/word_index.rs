@@ -36,6 +36,7 @@ async fn the_index_forgets_deleted_words_and_survives_a_restore() {
             "SELECT string_agg(last_pos || ':' || (hashes IS NOT NULL), ' ' ORDER BY last_pos) FROM archive_words",
         )
     };
+    // An empty first block is written before the first compact row. A background task then adds one for every 256 positions.
     let indexed = "0:true 256:true 512:true 768:true 1024:true";
     until("the rows are indexed", async || blocks() == indexed).await;
     check_searches(&s, alice, |_| true).await;
@@ -47,6 +48,7 @@ async fn the_index_forgets_deleted_words_and_survives_a_restore() {
     let after = (before - 8).to_string();
     until("the block is rewritten", async || size() == after).await;
     delete_up_to(&s, alice, 330).await;
+    // Blocks without remaining rows are deleted. The partly deleted one loses its hashes, because they would reveal words.
     assert_eq!(blocks(), "512:false 768:true 1024:true");
     let is_left = |pos: i64| pos > 330 && pos != 603;
     check_searches(&s, alice, is_left).await;
@@ -91,7 +93,7 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
         text: Some("word".into()),
         ..ArchiveFilter::default()
     };
-    // If the first two blocks fill the page, no others are read.
+    // If the first two blocks fill the page, no others are read. `count_max = 0` turns off counting the other matches.
     let sql = |sql: &str| server.sql("eider", sql).expect("runs");
     sql("CREATE EXTENSION pg_stat_statements");
     for mut request in [forward(None, 1), backward(None, 4)] {
@@ -113,6 +115,7 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
     s.close().await;
 }
 
+/// Runs the script. It needs the table of phrases, with which stanzas are packed, in a psql variable.
 fn unpack(server: &Postgres) {
     let directory = Directory::new();
     let input = directory.file("input");
@@ -124,6 +127,8 @@ fn unpack(server: &Postgres) {
     server.load("eider", input).expect("the script runs");
 }
 
+/// The script moves each row's text into a new row of `message`. A retraction that ran at the same time would not see that row
+/// and would leave the text in it, so the script must make the retraction wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retraction_during_the_script_leaves_no_text_behind() {
     let server = Arc::new(Postgres::start(&["fsync=off"]).expect("PostgreSQL starts"));
@@ -137,12 +142,13 @@ async fn a_retraction_during_the_script_leaves_no_text_behind() {
     };
     s.archive_commit(commit).await.unwrap();
 
-    // The script stops with the first row locked.
+    // Another client locks the second row, so that the script stops there, with the table and the first row locked.
     let second = "SELECT 1 FROM archive WHERE pos = 2 FOR UPDATE";
     let mut other = OtherClient::holding(&server, "eider", second).await;
     let shared = server.clone();
     let script = tokio::task::spawn_blocking(move || unpack(&shared));
     other.until_blocking(1).await;
+    // The script is released once two locks are awaited: its own, and that of the retraction of the first row.
     let release = async {
         let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
         until("the retraction waits", async || {
@@ -153,11 +159,14 @@ async fn a_retraction_during_the_script_leaves_no_text_behind() {
     };
     tokio::join!(store_tombstone(&s, alice, 1), release);
     script.await.unwrap();
+    // Only the second row's message is still referenced.
     let kept = "SELECT count(*) FROM message WHERE owners > 0";
     assert_eq!(server.sql("eider", kept).unwrap(), "1");
     s.close().await;
 }
 
+/// The other client plays retention, which deletes rows and then changes their blocks. If a retraction locked a block while it
+/// waits for a deleted row, the two would deadlock. `NOWAIT` makes the test fail if any block is locked.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retraction_locks_nothing_while_it_waits_for_retention() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
@@ -186,7 +195,8 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
     let s = eider_storage::open(&config).await.unwrap();
     let (alice, bob) = (account(&s, "alice").await, account(&s, "bob").await);
-    // The version at commit 5b4d526, which cannot read compact rows, runs this statement at each start.
+    // The version at commit 5b4d526, which cannot read compact rows, runs this statement at each start. A trigger makes it fail
+    // while the database may have compact rows, which keeps that version from starting.
     let key =
         "INSERT INTO meta (key, value) VALUES ('stanza_id_key', 'a') ON CONFLICT (key) DO NOTHING";
     let start_older = || server.sql("eider", key);
@@ -194,7 +204,10 @@ async fn the_script_for_rollbacks_converts_all_compact_rows() {
     fill(&s, alice).await;
     let refusal = start_older().unwrap_err().to_string();
     assert!(refusal.contains("unpack-archive.sql"), "{refusal}");
+    // The current version reads the same key at its start, and must not be refused.
     assert_eq!(s.meta_init("stanza_id_key", b"b").await.unwrap(), b"a");
+    // The script has its own implementation of unpacking. This text has what packing encodes specially: repeated strings, UUIDs
+    // in both cases, Base64, a control character and the phrases.
     let text = format!(
         "<a b='anna@example.org' to=\"bert@example.org\" id='0f8fad5b-d9cb-469f-a165-70867728950e' \
          c='7C9E6679-7425-40DE-944B-E07FC1F90AE7'>{}= \u{1} grüße{}",

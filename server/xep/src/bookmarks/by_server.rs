@@ -1,5 +1,9 @@
 //! What the server publishes for an account: bookmarks for the rooms of shared groups, and the parts of a conversation's state that
 //! clients share through PEP. In a cluster, this runs on the member that serves the account.
+//!
+//! An account's bookmarks are in three *stores*: the native PEP node (XEP-0402), with one item for each room, and two copies for
+//! legacy clients, in private XML and in the PEP node `storage:bookmarks`. The lock from `lock_of` keeps concurrent changes of an
+//! account's bookmarks from overwriting each other.
 
 use std::sync::Arc;
 
@@ -28,6 +32,8 @@ impl Bookmarks {
         id: AccountId,
         change: &mut (dyn FnMut(&mut List) + Send),
     ) -> Result<(), StanzaError> {
+        // `Stores` is written for a client's request, from which it takes the account and the configured limits. There is no
+        // client here, so this stands for an empty request from the account to itself.
         let request = Request {
             stanza: Stanza::empty(Kind::Iq),
             payload: Element::new("pubsub", ns::PUBSUB),
@@ -40,13 +46,16 @@ impl Bookmarks {
         };
         let _guard = self.lock_of(id).lock_owned().await;
         let mut stores = Stores::new(&*self.storage, &self.pep, &request, id);
+        // `merge` reads all three stores, and adds any bookmark that only a legacy copy has to the others.
         stores.merge().await?;
         let mut list = stores.list();
         change(&mut list);
+        // `None` means that the list does not come from a legacy client, whose order and extra content would have to be kept.
         stores.write(&list, None).await
     }
 
-    /// XEP-0469: pins or unpins a room in its bookmark. Returns false if it has none.
+    /// XEP-0469: pins or unpins a room in its bookmark. Returns false if it has none. Only the native node is written, because
+    /// the legacy copies do not get a bookmark's extensions.
     pub(crate) async fn set_pinned(
         &self,
         account: &BareJid,

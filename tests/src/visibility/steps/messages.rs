@@ -1,19 +1,27 @@
 //! Steps that send and retract messages.
 //!
-//! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
-//! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
-//! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//! A *life* is one random sequence of steps, which are applied both to real servers and to a *model* of who may see what. Each
+//! public function here is one kind of step. It makes a request, adds a sentence to the *story* that is printed after a failure
+//! (`narrate`), and records the effect in the model. `require!` ends the step without an error unless its condition holds.
 //!
-//! Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false`
-//! as `MustNot`. `step.via` says whether a client, the API or a command acts.
+//! A step has random arguments: `who` acts on `whom` or `room`, and `via` says whether a client does so, or an administrator
+//! through the API or a command. The flag `on` is true two times out of three, and selects a variant. A function gets the step as
+//! it was drawn, and may change the copy in `life.step`, which the methods of `life` use. Most people have accounts on the two
+//! hosts of the server under test (`is_local`), and one is on a remote server.
 //!
-//! Each message has a unique text, its *value*, which is identified by the number of the step that sent it.
+//! The model predicts whether a request `Must`, `May` or `MustNot` succeed, and `judge` fails the test if the outcome contradicts
+//! that *verdict*. Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must`
+//! and `false` as `MustNot`.
+//!
+//! Each message has a unique text, its *value*, which is identified by the number of the step that sent it. `model.now` is the
+//! number of the current step. A message is *lost* for a person once it must no longer appear in that person's archive or offline
+//! messages.
 
 use super::rooms::{choose_manager, requires_rank};
 use super::*;
 
-/// Directs the step at an address, and returns whether `who` can write to it. An administrator sends nothing across servers,
-/// because the test could not confirm the arrival with a ping on the same path.
+/// Directs the step at an address, and returns whether `who` can attempt to write to it. An administrator sends nothing across
+/// servers, because the test could not confirm the arrival with a ping on the same path.
 fn set_target(life: &mut Life<'_>, to: Address) -> bool {
     let model = &life.model;
     let step = &mut life.step;
@@ -27,6 +35,8 @@ fn set_target(life: &mut Life<'_>, to: Address) -> bool {
         }
         Address::Room(id) => {
             step.room = id;
+            // A client that is certainly not in the room writes only if the step is meant to try something forbidden. An
+            // administrator writes only in the name of an account on the room's host.
             let tries = step.tries_forbidden || model.rooms[id].is_inside(who) != MustNot;
             model.rooms[id].exists
                 && (is_client && tries || !is_client && HOST[who] == ROOM_HOST[id])
@@ -40,6 +50,7 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
     let who = life.step.who;
     let jid = life.names.address(to);
     let is_client = life.step.via == Via::Client;
+    // The outcome of sending a chat message is not judged. The model predicts who receives it instead.
     let (tag, verdict) = match to {
         Address::Person(_) => ("message type='chat'", May),
         Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
@@ -56,6 +67,7 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
         life.try_administer("message-send", fields, &command)
             .await?
     };
+    // For an administrator, `MustNot` is raised to `May`, so that only a wrong refusal fails the test.
     life.judge(verdict | (May & !is_client), is_accepted)
 }
 
@@ -64,7 +76,8 @@ fn author(step: Step) -> &'static str {
     ["$admin, as $who,", "$who"][usize::from(step.via == Via::Client)]
 }
 
-/// Sends a new value. A command sends no XML, because the test splits command lines at spaces.
+/// Sends a new value, as a correction of the message `target` if that is given. A command sends no XML, and so no corrections or
+/// mentions, because the test splits command lines at spaces.
 async fn write(
     life: &mut Life<'_>,
     step: Step,
@@ -74,6 +87,7 @@ async fn write(
     let is_room = matches!(to, Address::Room(_));
     require!(set_target(life, to) && (step.via != Via::Command || target.is_none()));
     let mut action = format!("writes to {}", if is_room { "$room" } else { "$whom" });
+    // The common word lets one search find all messages. The comma keeps the body in one argument of a command.
     let mut body = format!("{COMMON_WORD},{}", life.names.value(life.model.now));
     let mut xml = String::new();
     let mentions_everybody = is_room && step.on && step.via != Via::Command;
@@ -90,6 +104,8 @@ async fn write(
     }
     action += ["", " and mentions everybody"][usize::from(mentions_everybody)];
     life.narrate(&format!("{} {action}", author(step)));
+    // `is_in_room` means that the room's archive has the message. `hook` and `receipts` say whether the webhook and each person
+    // get it, and are filled in by `model.send`.
     let message = Message {
         is_in_room: transmit(life, to, &body, &xml).await? && is_room,
         author: step.who,
@@ -105,7 +121,8 @@ async fn write(
     Ok(())
 }
 
-/// Most chats are between somebody and a person on their block list, if there is one.
+/// Sends a chat message. If anybody has blocked a person, two out of three chats are between two such people, in either
+/// direction, because random pairs would rarely test the block list.
 pub async fn chat(life: &mut Life<'_>, mut step: Step) -> Result<()> {
     for (one, account) in life.model.accounts.iter().enumerate() {
         if let Some(&Address::Person(other)) = account.blocked.first()
@@ -122,8 +139,8 @@ pub async fn say(life: &mut Life<'_>, step: Step) -> Result<()> {
     write(life, step, Address::Room(step.room), None).await
 }
 
-/// The newest matching message that is neither a correction nor retracted or deleted. This choice
-/// is more stable during shrinking than an index.
+/// The newest matching message that is neither a correction nor retracted or deleted. After a failure, the life is shortened by
+/// leaving out steps. The newest message then more often stays the same one than a message chosen by index would.
 fn newest(life: &Life<'_>, fits: impl Fn(ValueId, &Message) -> bool) -> Option<(ValueId, Address)> {
     let is_chat =
         |message: &Message| matches!(message.to, Address::Person(_)) && !message.is_retracted;
@@ -135,6 +152,7 @@ fn newest(life: &Life<'_>, fits: impl Fn(ValueId, &Message) -> bool) -> Option<(
     Some((*value, message.to))
 }
 
+/// Like `newest`, among the messages of the author's current account. Those before its creation are from a removed account.
 fn newest_own(life: &Life<'_>, author: Person) -> Option<(ValueId, Address)> {
     let created = life.model.accounts[author].created;
     newest(life, |value, one| one.author == author && value > created)
@@ -161,6 +179,7 @@ async fn stanza_id(life: &Life<'_>, room: RoomId, value: ValueId) -> Result<Stri
     Ok(row["stanza_id"].as_str().context("no id")?.to_owned())
 }
 
+/// Removes a room's message and its corrections from the model's archive of the room, and from the local people's copies.
 fn lose_with_corrections(model: &mut Model, target: ValueId) {
     model.lose_in_rooms(|value, message| value == target || message.original == Some(target));
 }
@@ -176,6 +195,7 @@ pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
         Address::Room(room) => stanza_id(life, room, target).await?,
     };
     let xml = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
+    // For a chat, the model decides by itself whose copies the retraction reaches. In a room, it counts only if it was accepted.
     match (to, transmit(life, to, "retracted", &xml).await?) {
         (Address::Person(to), _) => life.model.retract_chat(target, to),
         (Address::Room(_), true) => lose_with_corrections(&mut life.model, target),
@@ -184,11 +204,12 @@ pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
-/// A moderator or the API retracts one message, and a command all room messages of its author.
+/// A moderator or the API retracts the room's newest message. A command retracts all room messages of that message's author.
 pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
     let Some((target, _)) = newest(life, |_, one| one.to == Address::Room(step.room)) else {
         return Ok(());
     };
+    // This is the room's highest-ranking online user, unless the step is meant to try something forbidden.
     let who = choose_manager(life, step);
     let jid = life.names.room(step.room);
     require!(step.via != Via::Client || life.model.is_online(who));
@@ -243,6 +264,7 @@ pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
         .read_archive(HOST[who], "archive-messages", jid)
         .await?;
     let kept = life.names.values_in(&rows.concat());
+    // A message with a `due_by` must still be delivered to this person. The model keeps it, so deleting it fails the test.
     for (value, message) in &mut life.model.messages {
         let is_chat = matches!(message.to, Address::Person(_));
         if is_chat && message.receipts[who].due_by.is_none() && !kept.contains(value) {

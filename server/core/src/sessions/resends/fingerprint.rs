@@ -4,6 +4,15 @@
 //! (XEP-0359 §3.2), together with the recipient and the type, therefore identifies a message of an account permanently. Only a
 //! different readable body makes it another message. A plain `id` is unique only on its stream (RFC 6120 §8.1.3), so the sending
 //! session and the whole payload except chat states must match too.
+//!
+//! Messages are compared by their digests. An earlier message is a `Sent`, which is computed from the archived stanza or, if the
+//! message was not archived, parsed from the *resend key* that was stored instead. A new message is a `Fingerprint`. The caller
+//! finds the candidates that share one of its `keys`, and `Fingerprint::is` decides. They match if they have the same `identity`,
+//! which is based on the origin-id, or the same `exact` digest, which includes the payload.
+//!
+//! `failed` is always the list of sessions whose messages the client may be resending: the one that its stream failed to resume,
+//! and that session's predecessors. Each is known by a digest of its full JID, and by the time `since` which it had stream
+//! management. A plain `id` is compared only with the messages from such a JID since that time.
 
 use std::num::NonZeroU64;
 
@@ -46,7 +55,8 @@ struct OriginIdentity {
 pub struct Sent {
     at: Timestamp,
     identity: Option<OriginIdentity>,
-    /// The digest of an identifier and the payload. A plain id counts only for sessions that could not be resumed.
+    /// The digest of the payload with the plain id, if one of the `failed` sessions may have sent the message. For a stored key
+    /// in the old format `ExactOriginId`, it is the digest of the payload with the origin-id.
     exact: Option<Key>,
 }
 
@@ -68,6 +78,7 @@ impl Sent {
         let (key, readable) = key.split_at_checked(8)?;
         let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
         let has_format = |wanted: KeyFormat| *kind == wanted as u8;
+        // Only the time is checked, because a stored key does not reveal its sender. The sender's JID is part of the digest.
         let is_from_failed_session = || failed.iter().any(|failed| stored.at >= failed.since);
         let identity = has_format(KeyFormat::OriginId).then(|| OriginIdentity {
             key,
@@ -101,7 +112,8 @@ impl Sent {
 /// A message that is to be compared with those sent before.
 pub struct Fingerprint {
     identity: Option<OriginIdentity>,
-    /// Digests of identifier and payload, each with the earliest time at which the original can have been sent.
+    /// Every exact digest that the original can have, each with the earliest time at which it can have been sent. There are
+    /// several, because any of the `failed` sessions may have sent it, and earlier versions stored other formats.
     exact: SmallVec<[(Timestamp, Key); 2]>,
 }
 
@@ -138,6 +150,7 @@ impl Fingerprint {
 
     /// Whether this message is a duplicate of `sent`.
     pub fn is(&self, sent: &Sent) -> bool {
+        // The bodies count only if both are readable, because a message that is encrypted again has another ciphertext.
         let same_origin_id = match (self.identity, sent.identity) {
             (Some(own), Some(earlier)) if own.key == earlier.key => {
                 own.readable.is_none()
@@ -198,6 +211,7 @@ fn origin_id(stanza: &Stanza) -> Option<String> {
 }
 
 fn identity(stanza: &Stanza) -> Option<OriginIdentity> {
+    // `|_| false` leaves out the whole payload, so the key covers only the origin-id, the addressee and the type.
     let key = digest(stanza, &origin_id(stanza)?, None, |_| false)?;
     let bodies = || {
         let bodies = stanza
@@ -220,7 +234,7 @@ fn identity(stanza: &Stanza) -> Option<OriginIdentity> {
 }
 
 /// Whether an element marks a message as encrypted (XEP-0380 §3.2), or is an encrypted payload, which some clients send without
-/// the mark. The body of such a message is a fallback text that never differs.
+/// the mark. The body of such a message is only a fallback text, which does not tell it from other messages.
 fn is_encryption(child: &Child<'_>) -> bool {
     [
         ns::EME,
@@ -233,7 +247,8 @@ fn is_encryption(child: &Child<'_>) -> bool {
     .contains(&child.ns.as_ref())
 }
 
-/// Includes the sender's JID digest, because an id is unique only within its session.
+/// The digest of the plain id and the payload without chat states. It includes `jid`, the digest of the sender's JID, because an
+/// id is unique only within its session.
 fn id_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     let is_included = |child: &Child<'_>| child.ns != ns::CHAT_STATES;
     digest(stanza, &stanza.id()?, Some(jid), is_included)
