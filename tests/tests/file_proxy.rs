@@ -1,4 +1,9 @@
 //! Transfers through the SOCKS5 proxy: relaying, limits, quotas and usage records. Protocol scripts cover the requests to it.
+//!
+//! Both parties of a transfer (XEP-0065) connect to the proxy and name the same stream, which has the id `sid`. The requester
+//! then *activates* the stream with an IQ, and the proxy starts to relay. Here the test opens both connections itself, so `PEER`
+//! is only a name. A transfer *reserves* bytes from the monthly quotas before it relays them, and returns the unused rest when it
+//! ends. Its *usage record* is then sent to a webhook, which the test provides.
 
 use std::net::SocketAddr;
 
@@ -63,6 +68,7 @@ impl User {
         Ok(())
     }
 
+    /// Connects both parties of a stream, and activates it.
     pub async fn open(&mut self, sid: &str) -> Result<[TcpStream; 2]> {
         let sockets = [self.connect(sid).await?, self.connect(sid).await?];
         self.activate(sid).await?;
@@ -70,6 +76,7 @@ impl User {
     }
 }
 
+/// Checks that `result` is an error whose text contains `reason`.
 fn fails<T>(result: Result<T>, reason: &str) -> Result<()> {
     let error = result.err().with_context(|| format!("no {reason}"))?;
     ensure!(error.to_string().contains(reason), "{error}");
@@ -120,19 +127,24 @@ async fn a_transfer_is_relayed_in_both_directions_and_recorded() -> Result<()> {
     let (server, mut hook, mut anna) = start("").await?;
     let mut target = anna.connect("one").await?;
     target.write_all(b"early, ").await?;
+    // A stream cannot be activated while only one party is connected.
     fails(anna.activate("one").await, "not-allowed")?;
     let requester = anna.connect("one").await?;
+    // A third connection is refused. The reply's first bytes are the SOCKS version, 5, and the code 2 for "not allowed".
     fails(anna.connect("one").await, "refused with 0502")?;
     anna.activate("one").await?;
+    // After the activation, no connections wait under this id, so the stream is unknown.
     fails(anna.activate("one").await, "not-authorized")?;
-    // More than the first reservation.
+    // The file is larger than the first reservation of 16 MiB, so the transfer must reserve again.
     let file: Vec<u8> = (0..=250).collect::<Vec<u8>>().repeat(70_000);
     let mut sockets = [requester, target];
     ensure!(send(&mut sockets, &file).await? == file);
+    // The other direction is still open. It also delivers the bytes that the target wrote before the activation.
     ensure!(server.json_rows(&["transfer", "list"])?[0]["outcome"] == "running");
     sockets.reverse();
     ensure!(send(&mut sockets, b"late").await? == b"early, late");
 
+    // Both directions count, and "early, late" has 11 bytes.
     let event = expect_usage_record(&mut hook, file.len() + 11, "closed").await?;
     ensure!(event["account"] == "anna@localhost" && event["peer"] == "peer@far.example");
     let month = &event["started"].as_str().context("no start")?[..7];
@@ -183,7 +195,8 @@ async fn limits_timeouts_and_filters_refuse_transfers() -> Result<()> {
     fails(opened, "unpaid")?;
     ensure!(event?["data"]["from"] == "anna@localhost/phone");
 
-    // The handshake must fit into this time too.
+    // A connection that is not activated is closed after this time. It is not shorter, because the handshake must fit into it
+    // too.
     reconfigure(&server, "file_proxy.pending_seconds = 5").await?;
     ensure!(
         read_to_end(&mut anna.connect("six").await?)
@@ -208,6 +221,7 @@ async fn limits_timeouts_and_filters_refuse_transfers() -> Result<()> {
 async fn quotas_and_records_survive_a_shutdown_and_a_crash() -> Result<()> {
     let options = "monthly_bytes_per_account = 1000\n[shutdown]\ngrace_seconds = 2";
     let (server, _hook, mut anna) = start(options).await?;
+    // Only one direction of this transfer is closed, so it is still running at the shutdown.
     let mut sockets = anna.open("stopped").await?;
     ensure!(send(&mut sockets, &[1; 300]).await?.len() == 300);
     ensure!(server.terminate()? == Some(0));
@@ -216,11 +230,12 @@ async fn quotas_and_records_survive_a_shutdown_and_a_crash() -> Result<()> {
     let _crashed = anna.open("crashed").await?;
     server.kill();
     let mut hook = Webhook::start().await?;
-    // Under another name, it gets none of the earlier events.
+    // The new webhook has another name, so it gets none of the events that were queued for the old one.
     server.change_config(&hook.section("accounting", "events = ['transfer']"))?;
     server.run()?;
     // The crashed transfer had reserved the rest of the quota, which is now returned.
     expect_usage_record(&mut hook, 0, "interrupted").await?;
+    // The list starts with the newest transfer. The stopped one has used 300 bytes of the quota, which leaves 700.
     let stopped = &server.json_rows(&["transfer", "list"])?[1];
     ensure!(
         stopped["bytes"] == 300 && stopped["outcome"] == "interrupted",
@@ -239,6 +254,8 @@ async fn the_check_knows_the_port() -> Result<()> {
         let findings = server.json_rows(&["check", "--no-dns"])?;
         Ok(findings.iter().any(|one| one.to_string().contains(id)))
     };
+    // This finding means that the proxy does not answer on the configured port. It appears below, because the running server
+    // still listens on the old one.
     ensure!(!finds("file-proxy-mute")?);
     let port = eider_tests::harness::free_port()?;
     server.change_config(&format!("file_proxy.port = {port}"))?;
@@ -275,7 +292,8 @@ async fn any_member_activates_and_all_share_the_quotas() -> Result<()> {
     fails(anna.activate("none").await, "not-authorized")?;
     ensure!(send(&mut anna.open("home").await?, &[1; 100]).await?.len() == 100);
     expect_usage_record(&mut hook, 100, "closed").await?;
-    // As if their accounts had moved since they asked for the address.
+    // Each now connects to the other's member, as if their accounts had moved since they asked for the address. The member that
+    // gets the activation must then find the connections at another.
     std::mem::swap(&mut anna.proxy, &mut bert.proxy);
     let _alone = anna.connect("alone").await?;
     fails(anna.activate("alone").await, "not-allowed")?;

@@ -1,4 +1,14 @@
 //! XEP-0060 §7 and §8.5: publishing, retracting and purging items.
+//!
+//! The same code serves two kinds of service, which notify their subscribers differently. A *standalone* service has its own
+//! domain. It *queues* each notification in the database together with the change, and a background task sends it. PEP, the
+//! service of one account, stores no notifications. It determines the recipients during the request, and `push_notice` adds the
+//! notification to the `Answer`, whose notices are sent after the result.
+//!
+//! Each operation here takes both paths, and at most one has an effect: `queued` returns `None` for PEP, and `recipients` is
+//! empty for a standalone service.
+//!
+//! `call` is the request. `call.authority` has the rights and limits that apply to it, and `call.token` generates a random id.
 
 use std::sync::Arc;
 
@@ -25,7 +35,8 @@ use crate::{Answer, Call, Engine, Problem, fan_out, form};
 const CREATE_TRIES: usize = 2;
 
 impl Engine {
-    /// §7.1: publishes an item and notifies the subscribers.
+    /// §7.1: publishes an item and notifies the subscribers. `item` is `None` if the node only signals events. `options` are the
+    /// preconditions of §7.1.5: configuration values that the node must have, or gets if it is created now.
     pub(crate) async fn publish(
         &self,
         call: &Call<'_>,
@@ -75,7 +86,8 @@ impl Engine {
         self.publishes.inc();
         let mut answer = Answer::with_payload(ns::PUBSUB, [result]);
         let recipients = self.recipients(call, &node).await?;
-        // If older items were removed to make room, the same recipients get a retraction after the new item.
+        // `trimmed` lists the older items that were removed to make room. With PEP, the same recipients get a retraction for them
+        // after the new item. For a standalone service, `store_item` has already queued it.
         let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
         let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
         let everybody: Vec<Jid> = match retracted {
@@ -87,6 +99,7 @@ impl Engine {
                 .collect(),
             None => Vec::new(),
         };
+        // The `trusted` recipients, the account and its presence subscribers, are also told which resource has published.
         push_published(&mut answer, recipients, call.from, notification);
         if let Some(retracted) = retracted {
             push_notice(&mut answer, everybody, retracted);
@@ -121,6 +134,7 @@ impl Engine {
                 .create_node(call, name, &with_roster_owner(call, config))
                 .await
             {
+                // Whoever has created the node, the next iteration reads it and checks the rights and preconditions.
                 Ok(()) | Err(Problem::Exists) => {}
                 Err(other) => return Err(other),
             }
@@ -128,6 +142,7 @@ impl Engine {
         Err(Problem::NotFound)
     }
 
+    /// Stores a new node. In a standalone service the requester becomes its owner, whereas a PEP node belongs to the account.
     pub(crate) async fn create_node(
         &self,
         call: &Call<'_>,
@@ -203,6 +218,8 @@ impl Engine {
         notification: &Element,
     ) -> Result<Vec<String>, Problem> {
         let (service, config) = (call.service.as_str(), &node.config);
+        // A stored notification can be delivered late. If items expire, it may get a rule (XEP-0079) to drop it when its item has
+        // expired.
         let expiry = expiry(config, call.now).filter(|_| item.is_some());
         let notification = notification.clone().with_children(expiry);
         let queued = queued(call, config, Some(&notification));
@@ -239,6 +256,8 @@ impl Engine {
         });
         let conditions = PublishConditions {
             retention: limits,
+            // Storage applies the limits only if the node's configuration still has this version, because outdated limits could
+            // delete too much.
             version: node.version,
             service_bytes: self.charge_quota(call, item).await?,
             replaces_others: may_replace_others,
@@ -257,7 +276,8 @@ impl Engine {
         }
     }
 
-    /// Charges the item to a standalone service's quota. Returns the limit for storage to enforce, which only PEP needs.
+    /// Charges the item to a standalone service's quota. Returns the limit on the service's total bytes that storage must
+    /// enforce: the account's limit for PEP, and none (`u64::MAX`) for a standalone service, which has been checked here.
     async fn charge_quota(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
         let limit = call.authority.limits.max_bytes;
         if !call.authority.is_standalone() {
@@ -372,7 +392,7 @@ pub(crate) fn retention(call: &Call<'_>, config: &NodeConfig) -> PubsubRetention
     }
 }
 
-/// Returns a function that builds the notification for retracted item ids.
+/// Returns a function that builds the notification for retracted item ids. It owns its data, so that it can be passed to storage.
 fn retraction(
     call: &Call<'_>,
     node: &Node,
@@ -391,7 +411,8 @@ fn retraction(
     }
 }
 
-/// §7.1.2.5: whether subscribers are notified of items removed to make room. A single-item node only replaces its item.
+/// §7.1.2.5: `Some` if subscribers are notified of items that are removed to make room. A node for a single item only replaces
+/// that item, and sends no retraction.
 fn notifies_trimmed(config: &NodeConfig) -> Option<()> {
     let notifies = config.notify_retract
         && config.publish_node_full == NodeFull::RetractOldest

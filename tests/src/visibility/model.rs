@@ -1,12 +1,20 @@
-//! The state of the model: what has happened in a life, as far as it decides who may see or do something.
+//! The state of the model: what has happened in a life, as far as it decides who may see or do something. The steps change this
+//! state, and `rules.rs` derives from it what the server must, may or must not do.
 //!
-//! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote. Its `ValueId` is the step's
-//! number, which also serves as a time.
+//! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote, such as a message or an avatar. Its
+//! `ValueId` is the step's number, which also serves as a time. A *route* is a way of reading values, for example an export.
+//!
+//! People and rooms are indexes into arrays, and `HOST` gives each person's host. There are three hosts: the local hosts A and B,
+//! and a remote server. `LOCALS` are the people on A and B.
+//!
+//! The model cannot know every fact, so many facts are a `Verdict` instead of a `bool`. Three expressions recur. `fact & May`
+//! makes a certain fact uncertain, and leaves a false one false. `fact & must_if(condition)` does the same unless the condition
+//! holds. `May & condition` is uncertain if the condition holds, and false otherwise.
 
 use super::*;
 
-/// Whether a value appears, a request succeeds or a fact holds. `&` and `|` combine verdicts and conditions, so `May & is_open`
-/// is "must not" unless it is open.
+/// Whether a value appears, a request succeeds or a fact holds. `&` takes the lower of two verdicts and `|` the higher. A `bool`
+/// counts as `Must` or `MustNot`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     #[default]
@@ -53,12 +61,14 @@ pub enum Status {
 #[derive(Default)]
 pub struct Account {
     pub status: Status,
+    /// The step in which the name was given to this account, or 0 for the first account with this name.
     pub created: ValueId,
     /// The contact policy, if it is `host` or `server`.
     pub policy: Option<&'static str>,
     pub blocked: BTreeSet<Address>,
-    /// The people whose subscription requests it has approved.
+    /// For each person, whether this account has approved their presence subscription.
     pub approved: [Verdict; PEOPLE],
+    /// Whether it is in the shared group of host A.
     pub is_in_group: bool,
     /// The rooms that it has ever been subscribed to. The end of a subscription can count as leaving.
     pub has_subscribed: [bool; ROOMS],
@@ -84,16 +94,20 @@ pub struct Standing {
     pub rank: Rank,
     /// Whether the person is an occupant. That is uncertain once host isolation, a policy or a block stands in the way.
     pub occupancy: Verdict,
+    /// Whether the person may speak, if they are in the room.
     pub voice: Verdict,
+    /// Whether the room has reserved a nickname for the person.
     pub has_nickname: Verdict,
+    /// Whether the person has registered with the room (XEP-0045 §7.10).
     pub has_registered: bool,
+    /// When the person subscribed to the room (MUC/Sub), if they are subscribed.
     pub subscribed: Option<ValueId>,
     /// When the membership or the subscription began.
     pub since: Option<ValueId>,
 }
 
 impl Standing {
-    /// The end of a membership also ends the subscription, and may free the nickname.
+    /// Changes the affiliation. Any change may free the reserved nickname, and a rank below member ends the subscription.
     pub fn set_rank(&mut self, rank: Rank) {
         self.rank = rank;
         self.has_nickname = self.has_nickname & May;
@@ -107,10 +121,12 @@ pub struct Room {
     pub was_destroyed: bool,
     pub is_members_only: bool,
     pub is_moderated: bool,
+    /// Whether `enablelogging` is off, so that only members, occupants and subscribers may read the room.
     pub has_no_public_log: bool,
     pub hides_history: bool,
     pub password: Option<String>,
     pub people: [Standing; PEOPLE],
+    /// The affiliations of whole domains, one for each host.
     pub domains: [Standing; 3],
 }
 
@@ -123,6 +139,7 @@ impl Room {
         }
     }
 
+    /// Whether a person is kept out because the room does not exist, has banned them, or is only for members.
     pub fn bars(&self, person: Person) -> bool {
         let rank = self.rank(person);
         !self.exists || rank == Rank::Outcast || (self.is_members_only && rank == Rank::None)
@@ -147,6 +164,7 @@ pub struct Receipt {
 }
 
 impl Receipt {
+    /// Records that the person's copy has been deleted, so that it can no longer be read or delivered.
     pub fn lose(&mut self) {
         self.copy = MustNot;
         self.due_by = None;
@@ -165,7 +183,7 @@ pub struct Message {
     pub is_retracted: bool,
     /// Whether the archive of its room has it.
     pub is_in_room: bool,
-    /// Whether the hook of host B is notified.
+    /// Whether the webhook of host B gets an event for it.
     pub hook: Verdict,
     pub receipts: [Receipt; PEOPLE],
 }
@@ -185,12 +203,14 @@ pub enum Field {
     PrivateNode,
 }
 
+/// A value that is not a message: one version of a person's `Field`.
 pub struct Profile {
     pub owner: Person,
     pub field: Field,
     /// False once it is replaced, or its account is removed.
     pub is_current: bool,
-    /// Whether it is an avatar that has always been open.
+    /// For an avatar, whether the vCard must show it. That is so if its access model was `open` when it was published, and the
+    /// owner has changed no access model since.
     pub is_in_card: bool,
 }
 
@@ -235,7 +255,7 @@ impl Model {
         Some(*self.profiles.iter().find(|(_, one)| is_match(one))?.0)
     }
 
-    /// Starts the next step. The previous one has delivered what was owed to those who are online.
+    /// Starts the next step. The previous one has delivered what was owed to those who are online, so that is no longer due.
     pub fn advance(&mut self, now: ValueId) {
         self.now = now;
         self.joined = [None; PEOPLE];
@@ -251,20 +271,24 @@ impl Model {
         (0..ROOMS).for_each(|room| self.leave(person, room));
     }
 
-    /// An occupant who is cut off from a room cannot tell it that they leave.
+    /// Records that a person has left a room. An uncertain occupancy stays uncertain, because the person may be cut off from the
+    /// room, which then does not learn that they have left.
     pub fn leave(&mut self, person: Person, room: RoomId) {
         let occupancy = &mut self.rooms[room].people[person].occupancy;
         *occupancy = May & (*occupancy == May);
     }
 
-    /// A new account with the same name inherits nothing. Block lists and the ban list keep the address.
+    /// Removes an account. A new account with the same name inherits nothing, but block lists and the ban list keep the address.
     pub fn remove(&mut self, person: Person) {
         self.accounts[person] = Account::default();
         self.log_out(person, Status::Removed);
         for (other, account) in self.accounts.iter_mut().enumerate() {
+            // Local accounts lose the subscription. The remote account may keep it, because its server may not learn of the
+            // removal.
             account.approved[person] = account.approved[person] & May & !is_local(other);
         }
         for room in &mut self.rooms {
+            // Reset the whole standing, except for the occupancy that `log_out` has just set.
             room.people[person].occupancy = std::mem::take(&mut room.people[person]).occupancy;
         }
         for message in self.messages.values_mut() {
@@ -296,13 +320,17 @@ impl Model {
         for (id, person) in (0..ROOMS).flat_map(|id| EVERYBODY.map(move |person| (id, person))) {
             let room = &self.rooms[id];
             let mut standing = self.rooms[id].people[person];
+            // Somebody whom the room now bars loses the subscription, and may lose the reserved nickname.
             standing.subscribed.take_if(|_| room.bars(person));
             standing.has_nickname = standing.has_nickname & must_if(!room.bars(person));
+            // An occupant who is barred or on the ban list is certainly removed. If only host isolation, a block or a contact
+            // policy stands in the way, they may be removed or may stay.
             let is_welcome = !room.bars(person) && !self.is_listed(person, id);
             let is_undisturbed =
                 self.reaches_room(person, id) && !self.has_policy_conflict(person, id);
             standing.occupancy = standing.occupancy & is_welcome & must_if(is_undisturbed);
-            // An occupant's role can lag behind the room's settings.
+            // `voice` follows from the room's settings. An occupant's role can lag behind them, so a difference makes it
+            // uncertain.
             let voice = Must & (!room.is_moderated || room.rank(person) >= Rank::Member);
             let is_lagging = standing.occupancy != MustNot && standing.voice != voice;
             standing.voice = if is_lagging { May } else { voice };
@@ -315,6 +343,7 @@ impl Model {
                 standing.since = takes_part.then(|| standing.since.unwrap_or(self.now));
             }
         }
+        // A push notification can show the newest unread message instead of its own, so older messages may now appear in one.
         self.allow_late_pushes();
     }
 }

@@ -1,4 +1,11 @@
 //! Tests cases specific to buckets: refused requests, the wrong bucket, and outages.
+//!
+//! A *slot* is an upload URL and a download URL (XEP-0363). With a bucket, the client uploads straight to a temporary key, so the
+//! server does not see the upload. It *finalises* the slot later, for example at the first download: it moves the file to its
+//! permanent key, and sets `stored_at` in the slot's row. Downloads are redirected to the bucket.
+//!
+//! `browser.exchange` uploads a file and downloads it, so the slot is finalised afterwards. `bench.files` lists the uploaded
+//! files in the bucket, and `until_files` waits until there are that many.
 
 use std::time::{Duration, Instant};
 
@@ -50,7 +57,8 @@ async fn a_bucket_takes_the_length_that_was_announced() -> Result<()> {
     bench.until_files(1).await
 }
 
-/// The database is restored to a time between the upload and its first download.
+/// The database is restored to a time between the upload and its first download. The slot then looks unfinalised, although the
+/// file has already left its temporary key.
 #[tokio::test]
 async fn a_file_outlasts_a_restore_of_its_slot() -> Result<()> {
     let (bench, browser, mut anna) = Bench::start(FileLocation::Bucket, "").await?;
@@ -63,7 +71,8 @@ async fn a_file_outlasts_a_restore_of_its_slot() -> Result<()> {
     Ok(())
 }
 
-/// The restored slot is two days old, so its row is due for deletion, and nobody downloads the file.
+/// The restored slot looks unused and is two days old, so its row is due for deletion. Nobody downloads the file, so the server
+/// must find it by itself, and finalise the slot instead of deleting it.
 #[tokio::test]
 async fn a_restored_slot_is_finalised_without_a_download() -> Result<()> {
     let (bench, browser, mut anna) = Bench::start(FileLocation::Bucket, "").await?;
@@ -97,6 +106,7 @@ async fn a_bucket_that_refuses_is_named_with_its_reason() -> Result<()> {
     ] {
         server.change_config(&format!("[uploads.bucket]\n{wrong}"))?;
         server.run()?;
+        // The account is created in the first round.
         if wrong.contains("secret") {
             server.add_accounts(&["anna".to_owned()], "pencil").await?;
         }
@@ -122,6 +132,7 @@ async fn a_bucket_may_go_and_come_back() -> Result<()> {
     let (mut bench, browser, mut anna) = Bench::start(FileLocation::Bucket, "").await?;
     let kept = slot(&mut anna, "a.txt", 3, "").await?;
     browser.exchange(&kept, b"abc").await?;
+    // This file is uploaded but not downloaded, so the server does not know yet that it exists.
     let unknown = slot(&mut anna, "a.txt", 3, "").await?;
     ensure!(browser.put(&unknown.put, b"def").await? == 200);
 
@@ -130,6 +141,7 @@ async fn a_bucket_may_go_and_come_back() -> Result<()> {
     let answer = browser.ask("GET", &unknown.get, "", b"").await?;
     ensure!(answer.status == 503, "{}", answer.head);
     until_taken(&mut anna, false).await?;
+    // Now that the server has noticed the outage, it does not redirect even for a file that it knows.
     let answer = browser.ask("GET", &kept.get, "", b"").await?;
     ensure!(answer.status == 503, "{}", answer.head);
     ensure!(bench.server.log_of_run().contains("Connection refused"));
@@ -171,6 +183,7 @@ async fn members_share_a_bucket() -> Result<()> {
 
     bucket.stop();
     until_taken(&mut anna, false).await?;
+    // The export must fail, and blame the outage instead of saying that the store "lacks" the file.
     let refused = first.command(&export("partial"), "").await.err();
     let refused = refused
         .context("an export without the file succeeded")?
@@ -179,10 +192,13 @@ async fn members_share_a_bucket() -> Result<()> {
         refused.contains("cannot copy a file of anna@localhost") && !refused.contains("lacks it"),
         "{refused}"
     );
+    // The member stays ready, because the outage affects all members, and clients would otherwise find none.
     let said = second.fetch("/readyz").await?;
     ensure!(said.contains(" 200 "), "clients find no member: {said}");
     bucket.run()?;
 
+    // A member with the wrong bucket is not ready, however. The test's S3 server keeps each bucket in a directory, so this
+    // creates an empty one, which lacks the marker file that identifies the right store.
     second.terminate()?;
     std::fs::create_dir(bucket.files().with_file_name("others"))?;
     second.change_config("[uploads.bucket]\nname = 'others'")?;

@@ -1,5 +1,13 @@
 //! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
 //! as in `src/member.rs`.
+//!
+//! The election and the rebalancer control their member through three traits, which `Process` implements. With `Home`, the
+//! election makes the member the keeper, or ends its process. With `Serving`, the rebalancer moves slots to and from it. With
+//! `Runs`, a member asks the database about other runs, and fences them.
+//!
+//! No clients are served. The callbacks only take some time, and report to the simulated database, `world.database`, which checks
+//! that no two runs write as the keeper or hold the same slot. `world.trace` logs events, and `violated` fails the test. `number`
+//! is the member's index in the world, and `run` the incarnation that the Raft store has given this process.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -58,6 +66,7 @@ pub struct Process {
     number: MemberIndex,
     pub store: Store,
     pub run: u64,
+    /// It is set after the process is created, because the election needs the process for its callbacks.
     election: OnceLock<Arc<KeeperElection>>,
     /// SIGTERM.
     stop: CancellationToken,
@@ -67,6 +76,7 @@ pub struct Process {
     takeover_lock: tokio::sync::Mutex<()>,
     /// It has saved all sessions, and writes nothing more.
     drained: AtomicBool,
+    /// The assignment of slots to runs that it currently follows.
     view: Mutex<View>,
 }
 
@@ -198,6 +208,7 @@ impl Process {
                     let connected = world.database.connect(self.number, self.run).await;
                     connected.map(|new| connection = Some(new))
                 }
+                // Unless `serves` is set, this transaction stands for a ping.
                 Some(old) => world.database.write(self.number, old, serves).await,
             };
             match done {
@@ -236,6 +247,7 @@ impl Process {
 }
 
 impl Home for Process {
+    /// Becomes the keeper, and retries while the database is unavailable. A scenario can make this panic once.
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let _takeover = self.takeover_lock.lock().await;
@@ -271,6 +283,7 @@ impl Home for Process {
         std::panic::resume_unwind(Box::new("the process has ended"));
     }
 
+    // The simulation ignores the wires that other members open.
     fn opened(self: Arc<Self>, _: Bytes, _: WireEnd) {}
 
     fn version(&self, member: MemberId) -> Version {
@@ -278,6 +291,7 @@ impl Home for Process {
     }
 }
 
+/// The key in the Raft store under which a member publishes its readiness for slots.
 fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
@@ -292,6 +306,7 @@ impl Serving for Process {
         })
     }
 
+    /// Takes over slots whose previous homes can no longer write. Returns false if the member is shutting down instead.
     fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
             let _takeover = self.takeover_lock.lock().await;
@@ -320,6 +335,8 @@ impl Serving for Process {
         })
     }
 
+    /// Stops serving slots, and returns those that have become idle. Sometimes every third slot stays busy, and the rebalancer
+    /// must then open it again.
     fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> BoxFuture<'static, Slots> {
         Box::pin(async move {
             let (world, number) = (&self.world, self.number);

@@ -1,4 +1,8 @@
 //! RFC 6121 §3, §4: presence and subscription stanzas that remote users send to this server.
+//!
+//! `from` is a session handle that stands in for the remote client. Its list of *directed* addresses has the local accounts to
+//! which the client has sent available presence, as bare JIDs, and the local rooms that it has joined, as occupant addresses with
+//! a resource. `remote_domains.note` records which remote clients are available, so that PEP can find and notify them.
 
 use std::sync::Arc;
 
@@ -30,6 +34,7 @@ impl Presence {
         let (Ok(kind), Some(to)) = (stanza.presence_type(), stanza.to()) else {
             return Ok(());
         };
+        // Remove any `<delay/>` that claims to come from a local host.
         let forged = |child: &Child<'_>| forged_delay(config, child);
         let stanza = &stanza.rewrite().strip(&forged).build();
         let request = match kind {
@@ -38,9 +43,13 @@ impl Presence {
             PresenceType::Unsubscribe => Request::Unsubscribe,
             PresenceType::Unsubscribed => Request::Unsubscribed,
             PresenceType::Probe => {
+                // The last argument is the sender's own block list and contacts. This server does not have those of a remote
+                // user.
                 let probed = self
                     .probe(config, from, stanza, to, &AccountData::default())
                     .await;
+                // The probe could not be answered. Broadcast the account's presence again once the database responds, so that a
+                // subscriber still gets it.
                 if probed.is_err() {
                     self.defer_account(to.bare_str());
                 }
@@ -65,8 +74,8 @@ impl Presence {
             .await
     }
 
-    /// Records a remote client's capabilities, which show the notifications that it wants (XEP-0163 §4.3). Nothing else is kept,
-    /// and only for contacts, because anybody can send presence.
+    /// Records a remote client's capabilities, which show the notifications that it wants (XEP-0163 §4.3). Nothing else of its
+    /// presence is kept. Only the recipient's contacts are recorded, because anybody can send presence.
     async fn record_remote_client(
         &self,
         from: &Arc<SessionHandle>,
@@ -79,7 +88,7 @@ impl Presence {
         let account = to.bare();
         if kind != PresenceType::Available {
             from.remove_directed(&account.to_jid());
-            // Addresses with a resource are rooms that the client has joined.
+            // Forget the client once it is unavailable to every local account, which is when only rooms are left in the list.
             if from.directed().iter().all(|to| to.resource().is_some()) {
                 self.remote_domains.note(from, false);
                 from.set_presence(None);
@@ -95,9 +104,11 @@ impl Presence {
             return;
         }
         let became_available = self.remote_domains.note(from, true);
-        // The client gets the PEP items of the accounts to which it has sent presence.
+        // The client gets the last PEP items of each account to which it sends presence. Its first presence to this account
+        // therefore counts as initial for the watchers, such as PEP, even if the client was already known to be available.
         let is_new_to_account = !from.has_directed(account.as_str());
         from.add_directed(account.to_jid(), RECIPIENTS_MAX);
+        // The 0 is the priority, which is not kept.
         from.set_presence(Some((caps.clone(), 0)));
         for watcher in self.watchers() {
             watcher.available(from, &caps, became_available || is_new_to_account);

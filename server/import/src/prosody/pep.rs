@@ -1,11 +1,16 @@
-//! Reads PEP nodes and their items.
+//! Reads PEP nodes and their items from the data of Prosody, or of its fork Metronome.
+//!
+//! A `Value` is a stored Lua value. Looking up a missing key gives `Nil`, `is_true` tests a value as Lua would, and `named` lists
+//! a table's entries with their names. `at` is the account and the place in the input that is being read. The results go to
+//! `sink`.
 
 use super::{Entry, ReadLocation, Reader, profiles, stanzas};
 use crate::lua::Value;
 use crate::record::{Fields, Item, Node};
 use crate::{Error, Record};
 
-/// For each node option: Prosody's name, the form field without `pubsub#`, and the default, which Prosody does not store.
+/// For each node option: Prosody's name, the form field without `pubsub#`, and the default, which Prosody does not store. Two
+/// fields can be stored under either of two names.
 const FIELDS: [(&str, &str, Option<&str>); 17] = [
     ("title", "title", None),
     ("description", "description", None),
@@ -31,8 +36,10 @@ const FIELDS: [(&str, &str, Option<&str>); 17] = [
 ];
 
 impl Reader<'_> {
+    /// Emits all nodes of an account. `table` maps their names to their data.
     pub(super) fn nodes(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
-        // Skip Metronome's list of a user's nodes, which is stored at the same path.
+        // Skip Metronome's list of a user's nodes, which is stored at the same path under the key `nodes`. A real node of that
+        // name would have a `config`.
         if table.get("nodes").is_true() && !table.get("nodes").get("config").is_true() {
             return Ok(());
         }
@@ -42,7 +49,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Emits a node. `stored` is its table, or just `true` for a node that was created before Prosody 0.11.
+    /// Emits a node. `stored` is its table, or just `true` for a node that was created before Prosody 0.11. `default_max_items`
+    /// applies if the node stores no limit; it is 1 for Prosody and 20 for Metronome.
     pub(super) fn node(
         &mut self,
         at: ReadLocation<'_>,
@@ -56,6 +64,7 @@ impl Reader<'_> {
         {
             return Ok(());
         }
+        // Report the options that are not imported. `_defaults_only` has no form field either, but is dropped without a report.
         let known = FIELDS.map(|field| field.0).join(" ") + " _defaults_only";
         self.unknown_fields(at, "a PEP node", stored.get("config"), &known)?;
         let mut config = Fields::new();
@@ -70,6 +79,9 @@ impl Reader<'_> {
         if config["pubsub#max_items"] == ["0"] {
             config.insert("pubsub#max_items".into(), vec!["max".into()]);
         }
+        // Prosody can build an account's vCard from its vCard4 and avatar nodes instead of storing one, and the import does the
+        // same. Anybody may read a vCard, so only open nodes qualify. `keep_for_vcard` collects the items of the nodes noted
+        // here.
         if profiles::NODES.contains(&name) && config["pubsub#access_model"] == ["open"] {
             self.open_profile_nodes.insert((at.account(), name.into()));
         }
@@ -90,6 +102,7 @@ impl Reader<'_> {
         (self.sink).record(at.place, &at.account(), Record::Node(node))
     }
 
+    /// Emits an item. Prosody stores it as an archive entry, whose `key` is the item's id and whose `with` is its publisher.
     pub(super) fn item(
         &mut self,
         at: ReadLocation<'_>,

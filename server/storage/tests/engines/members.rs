@@ -1,7 +1,12 @@
-//! Several cluster members on one PostgreSQL database, using a role with minimal privileges.
+//! Tests several cluster members on one PostgreSQL database, using a role with minimal privileges.
 //!
-//! A *run* is one process of a member. `Members::kill` declares a run dead and *fences* it: the database then refuses its
-//! writes. `claim` takes the lock for writing messages. *Founding* records which cluster owns the database.
+//! A *run* is one process of a member. `Members` is a member's handle for the cluster's own tables, and opening it also migrates
+//! the schema. `Members::kill` declares a run dead and *fences* it: the database then refuses its writes. `claim` takes the lock
+//! for writing messages. *Founding* records which cluster owns the database.
+//!
+//! `OtherClient` is a separate connection that holds a lock until it commits, and `until_blocking(n)` waits until `n` statements
+//! wait for that lock. `VERSION_5` is SQL that takes the schema back to version 5, which lacks the cluster's tables, so that the
+//! next `Members::open` must migrate it.
 
 use std::sync::Arc;
 
@@ -104,6 +109,8 @@ async fn a_dead_run_writes_nothing() {
     // The lock is still held, so the kill must not wait for it.
     let (set, sent, ()) = finishes("killing a run that waits for a lock", all).await;
     other.commit().await;
+    // The kill has cut the connections of both writes, so their outcome is unknown to the run. It cannot even look up what became
+    // of its commit (`archive_resolve`).
     assert!(matches!(set, Err(Error::Unknown(_))), "{set:?}");
     let Err(CommitError::Unknown(unknown)) = sent else {
         panic!("{sent:?}");
@@ -122,6 +129,7 @@ async fn a_dead_run_writes_nothing() {
     assert_eq!(members.runs().await.expect("reads"), [SECOND]);
 
     second.claim().await.expect("takes over");
+    // The interrupted write has left nothing, and the archive continues after the dead run's first message.
     assert_eq!(second.meta_get("key").await.expect("reads"), None);
     let sent = send(&second, alice).await.expect("commits");
     assert!(sent[0] > Position(1), "{sent:?}");
@@ -355,6 +363,7 @@ async fn an_old_schema_is_migrated_only_once_its_members_have_stopped() {
 async fn the_schema_of_0_1_0_is_not_migrated_beside_its_members() {
     let server = server();
     let old = open(&server, FIRST).await;
+    // Schema 32 counts as that of 0.1.0. Only the recorded version matters, and 0.2.0 is the oldest that may run beside this one.
     let downgrade = "DELETE FROM schema_migration WHERE version > 32";
     server.sql("eider", downgrade).expect("downgrades");
     let refused = Members::open(&config(&server, "eider")).await.err();

@@ -1,4 +1,11 @@
-//! RFC 7622 §3: preparing the three parts, with PRECIS (RFC 8264, RFC 8265) and IDNA2008
+//! Validates and normalises (*prepares*) the three parts of a JID, with PRECIS (RFC 8264, RFC 8265) and IDNA2008 (RFC 7622 §3).
+//!
+//! The `prepare_*` functions apply RFC 7622 strictly. `parse` is more lenient, because most servers and gateways still allow the
+//! addresses of the older RFC 6122. It uses `any_domain` and the functions in `legacy`, which try the strict rules first and then
+//! the older ones.
+//!
+//! The result is a `Repr`: the text of the JID, with the lengths in bytes of its localpart (`local`) and of its bare JID
+//! (`bare`).
 
 use std::borrow::Cow;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -107,11 +114,13 @@ fn domain_is_prepared(domain: &[u8]) -> bool {
         return false;
     }
     let mut letters = false;
+    // The index at which the current label starts.
     let mut label = 0;
     for (at, &byte) in domain.iter().enumerate() {
         match byte {
             b'a'..=b'z' => letters = true,
             b'0'..=b'9' => {}
+            // A hyphen can neither start nor end a label.
             b'-' if at > label && domain.get(at + 1).is_some_and(|next| *next != b'.') => {
                 if at - label == 2 && domain[at + 1] == b'-' {
                     return false;

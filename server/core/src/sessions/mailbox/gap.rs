@@ -1,5 +1,15 @@
 //! A *gap* records that a session has missed stanzas that nothing will send again. A session with a gap cannot be resumed: only a
 //! new login makes its client read the archives and join its rooms again.
+//!
+//! A mailbox, the queue of stanzas for a session's client, has a size limit. This file decides what the loss of a stanza that
+//! does not fit means. Many losses are repaired and leave no gap. A message with a delivery debt (`debt`) stays in storage, and
+//! is read from there later. A local room catches its occupant up. For dropped presence and PEP notifications, the mailbox notes
+//! in `missed` that the current state must be sent again.
+//!
+//! The stanza's `Origin` says where it comes from. `Direct` is a stanza that somebody sent to this account or resource. `Copy` is
+//! presence, a carbon copy or a notification that the server made. `Room` comes from a local room. `Push` reports a change of the
+//! account's own data, such as its roster, and is unrelated to push notifications. A `position` above 0 marks a message that is
+//! in a local room's archive.
 
 use std::sync::atomic::Ordering;
 
@@ -25,7 +35,9 @@ impl Delivery {
     pub fn gap_if_dropped(&self) -> Option<Gap> {
         let stanza = &self.stanza;
         match (stanza.kind(), self.origin) {
+            // Without the push, the client's copy of its roster or of similar data is outdated.
             (_, Origin::Push) => Some(Gap::State),
+            // A request or its answer has no meaning later.
             (Kind::Iq, _) => None,
             (Kind::Message, Origin::Direct) if self.debt.is_some() => None,
             _ if self.is_repeated_by_room() => None,
@@ -39,8 +51,8 @@ impl Delivery {
         }
     }
 
-    /// Whether this is a local room's stanza whose loss the room repairs by itself if the mailbox refuses it. That is true of all
-    /// its stanzas except private messages.
+    /// Whether this is a local room's stanza whose loss the room repairs by itself if the mailbox refuses it. That is true of
+    /// archived messages, other group chat messages and all stanzas that are not messages. It is not true of private messages.
     pub fn is_repeated_by_room(&self) -> bool {
         self.origin == Origin::Room
             && (self.position > 0
@@ -84,12 +96,14 @@ fn has_content(message: &Stanza) -> bool {
             return is_content(&child.ns, child.name);
         }
         let carbon = child.element();
+        // The original message is two levels down, inside `forwarded`. Its children are the parts to examine.
         let copied = carbon.children().flat_map(Element::children);
         let mut parts = copied.flat_map(Element::children);
         parts.any(|part| is_content(part.ns(), part.name()))
     })
 }
 
+/// Whether a child of a message is content, as opposed to a chat state or to metadata that accompanies any message.
 fn is_content(namespace: &str, name: &str) -> bool {
     name != "thread"
         && !matches!(
@@ -106,22 +120,29 @@ impl Inner {
         }
     }
 
-    /// Whether a local room's stanza that does not fit is dropped without an error. After an error, a room without an archive
-    /// would remove the occupant, whose device would then get no more push notifications. An archived message (one with a
-    /// `position`) is refused instead, so that the room sends it later, unless a gap already rules out resuming the session.
+    /// Whether a local room's stanza that does not fit is dropped without an error. This applies only while the session is
+    /// *asleep*: disconnected, with a device that has push notifications. After an error, a room without an archive would remove
+    /// the occupant, whose device would then get no more notifications.
+    ///
+    /// An archived message (one with a `position`) is still refused, so that the room sends it later, unless a gap already rules
+    /// out resuming the session.
     pub(super) fn drops_silently(&self, delivery: &Delivery) -> bool {
         self.is_asleep
             && delivery.origin == Origin::Room
             && (delivery.position == 0 || self.gap.is_some())
     }
 
-    /// Handles a stanza for a closed mailbox. `Ok` means that it is queued as usual, for [`Mailbox::close_for_restart`].
+    /// Decides whether a closed mailbox still accepts a stanza. With `Ok`, the caller goes on as for an open mailbox.
+    ///
+    /// Only a mailbox that was closed by [`Mailbox::close_for_restart`] accepts anything, because its session is being saved and
+    /// will be restored. It accepts the messages that no room will repeat, and any other stanza whose loss would leave a gap.
     pub(super) fn admit_late(&mut self, delivery: &Delivery) -> Result<(), Refused> {
         let is_message = delivery.stanza.kind() == Kind::Message && !delivery.is_repeated_by_room();
         if !self.queues_after_close || !(is_message || delivery.gap_if_dropped().is_some()) {
             return Err(Refused::Closed);
         }
-        // Stored messages are not queued. The restored session reads them from storage in order.
+        // This flag makes the caller leave messages with a delivery debt in storage instead of queueing them. The restored
+        // session reads them from there in order.
         self.must_read_storage = true;
         Ok(())
     }
@@ -133,8 +154,8 @@ impl Mailbox {
         self.inner.lock().gap
     }
 
-    /// The gap that the session would have if it were saved and restored now. Dropped presence and notifications count as a gap
-    /// too, because the saved form does not record that they must be resent.
+    /// The gap that the session would have if it were saved and restored now. Dropped presence and notifications (`missed`) then
+    /// count as a gap too, because the saved form does not record that they must be sent again.
     pub fn gap_if_restored(&self) -> Option<Gap> {
         let inner = self.inner.lock();
         inner.gap.max(inner.missed.any().then_some(Gap::State))
@@ -157,6 +178,7 @@ impl Mailbox {
 
     /// Whether [`Mailbox::gap`] or [`Mailbox::gap_if_restored`] has grown since the last call. It takes no lock.
     pub fn take_new_gap(&self) -> bool {
+        // The flag is nearly always clear, and the load then avoids the cost of an atomic write.
         self.has_new_gap.load(Ordering::Acquire) && self.has_new_gap.swap(false, Ordering::AcqRel)
     }
 
