@@ -2,12 +2,17 @@
 //! syncing the second overlaps with committing the first. A follower forwards its proposals to the leader instead, one batch at a
 //! time.
 //!
-//! Callers get their results when the entry is applied (`waiters`). If the leader or term changes, or a forward gets no reply,
-//! each unanswered proposal is resent with the same id. That is safe because the state remembers recent results
-//! (`state::window`), and it also covers entries that openraft drops.
+//! Callers get their results when the entry is applied (`waiters`). Until then, the queue keeps each of this process's proposals,
+//! even after it has been taken for a batch. If the leader or term changes, or a forward gets no reply, each unanswered proposal
+//! is queued again with the same id. That is safe because the state remembers recent results (`state::window`), and it also
+//! covers entries that openraft drops.
 //!
-//! A refused forward means only that the leader has not accepted this batch. A proposal that no leader ever accepted
-//! fails with `NoQuorum`, and any other unanswered one with `Unknown`.
+//! For each proposal, the queue also records whether any leader may have received it. If none has, the write has certainly not
+//! happened, and can fail with `NoQuorum`. Any other unanswered proposal fails with `Unknown`. A refused forward says nothing
+//! about earlier attempts, so it leaves that record as it was before the attempt.
+//!
+//! On the leader, the queue also holds the proposals that followers have forwarded, and internal *commands*, such as declaring a
+//! process dead. An entry has at most one command. The *core* is openraft's main task.
 
 mod queue;
 mod register;
@@ -48,6 +53,7 @@ pub(crate) struct Proposer {
     pub(crate) link: Arc<dyn Link>,
 }
 
+/// A future that completes when the leader or the term changes, or the store closes.
 type LeadershipChange<'a> = Pin<&'a mut (dyn Future<Output = ()> + Send)>;
 
 impl Proposer {
@@ -60,6 +66,7 @@ impl Proposer {
             match now.leader {
                 _ if now.leading => {
                     self.lead(now.term, leadership_change).await;
+                    // Drop the commands and the other members' proposals that are still queued. Their senders retry them.
                     self.queue.drop_forwarded();
                 }
                 Some(leader) => self.follow(leader, leadership_change).await,
@@ -83,6 +90,7 @@ impl Proposer {
         loop {
             let no_space = self.core.log().is_full();
             while in_flight.len() < ENTRIES_IN_FLIGHT && !no_space {
+                // With a term, `take` also returns a command, and drops those that were meant for another term.
                 let Some(batch) = self.queue.take(&self.waiters, Some(term)) else {
                     break;
                 };
@@ -103,6 +111,7 @@ impl Proposer {
             in_flight.pop_front();
             match receipt {
                 Receipt::Applied => {}
+                // openraft no longer leads. After a pause, `run` reads the leadership again and requeues the proposals.
                 Receipt::NotLeader => return tokio::time::sleep(RETRY_DELAY).await,
                 // The store is about to stop, and notifies all waiters then.
                 Receipt::Ended => return leadership_change.await,
@@ -110,6 +119,7 @@ impl Proposer {
         }
     }
 
+    /// Passes a batch to the core as one entry, and returns the receiver of its outcome. `None` if the store cannot continue.
     async fn propose_batch(&self, batch: Batch) -> Option<Receiver> {
         let body = EntryBody {
             proposals: batch.proposals,
@@ -139,16 +149,20 @@ impl Proposer {
                 () = &mut leadership_change => return,
                 reply = self.link.call(leader, request, FORWARD_TIMEOUT) => reply,
             };
+            // Both `refused` and `unknown` queue the batch again. They differ in whether the leader may have received it.
             match reply {
                 Ok(Reply::Forwarded(Forwarded::Queued)) => continue,
                 Ok(Reply::Forwarded(why)) => {
                     self.queue.refused(&batch);
+                    // The leader has lost its majority. Fail the proposals that no leader has received now, instead of making
+                    // their callers wait. The others may still be committed.
                     if why == Forwarded::Not(NotServed::NoQuorum) {
                         self.waiters.refuse(&self.queue.never_sent(&batch));
                     }
                 }
+                // `Unfit` means that the member is not ready for the request, or does not know it.
                 Ok(Reply::Unfit) | Err(LinkError::Unreachable) => self.queue.refused(&batch),
-                // `Refused` refers to the connection: the leader may have received the batch earlier.
+                // `Refused` concerns the connection and not this batch, which the leader may have received before.
                 Ok(_) | Err(LinkError::NoReply | LinkError::Refused(_)) => {
                     self.queue.unknown(&batch);
                 }

@@ -2,8 +2,16 @@
 //! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant
 //! list and from notes in memory. `catch_up.rs` sends them.
 //!
-//! A note is a copy of a broadcast that is not archived. The room numbers all its broadcasts, and such a number is called a
-//! step.
+//! The room numbers all its broadcasts, and such a number is called a *step*. A *note* is a copy of a broadcast that cannot be
+//! found again elsewhere, such as a departure. Joins and changes of presence need no note: each occupant records the step that
+//! first announced it (`joined_step`) and that of its latest presence (`presence_step`), and only that presence is replayed.
+//!
+//! An occupant is a nickname with one or more clients. Its *key* is the nickname's normalised form, whereas `session` is the key
+//! of one client's session. A broadcast has two *forms*, with and without the real JID, and each client gets the one that it may
+//! see.
+//!
+//! Steps and notes exist only in memory. When a room is *loaded* after a restart or a move to another cluster member, it readmits
+//! its stored occupants, and adds steps from which clients that were behind can learn its current state.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -63,8 +71,8 @@ pub struct Notes {
     /// The step of the newest note that was dropped.
     dropped_step: u64,
     entries: VecDeque<Note>,
-    /// The latest available presences, each with its step and its occupant's key. Every inactive client of a large room may need
-    /// the same few.
+    /// The latest available presences, each with its step and its occupant's key. This is an index that saves visiting all
+    /// occupants, because every inactive client of a large room may need the same few presences.
     presences: VecDeque<(u64, String)>,
     /// The step of the newest presence that is not among them.
     dropped_presence_step: u64,
@@ -81,12 +89,16 @@ impl Notes {
         }
     }
 
-    /// Records the current step. Called periodically.
+    /// Records the current step. The room calls this at most every 30 seconds, and twice when it has been loaded.
     pub fn checkpoint(&mut self) {
         self.checkpoints = [self.checkpoints[1], self.now.step];
     }
 
-    /// A step that is old enough for everything sent before it to have arrived.
+    /// A step that is old enough for everything sent before it to have arrived. If a session or the room moves to another member,
+    /// stanzas in transit may be lost, so the steps after this one are sent again.
+    ///
+    /// It is the older checkpoint, because the newer one may have been taken just now. It is never before the dropped notes,
+    /// which cannot be sent again.
     pub fn settled_step(&self) -> u64 {
         self.checkpoints[0].max(self.dropped_step)
     }
@@ -154,6 +166,7 @@ impl Room {
         let before = self.notes.now;
         self.notes.now.step += 1;
         let step = self.notes.now.step;
+        // Only archived messages have a position. They are replayed from the archive.
         if frame.position > 0 {
             self.notes.now.position = frame.position;
             return before;
@@ -192,18 +205,20 @@ impl Room {
         let sees_jids = self.sees_jids(own.role);
         let shows_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
         let notes = self.notes.entries.iter();
-        // Departures of occupants that the client never saw are skipped. After a rejoin, it is unknown whom it saw.
+        // The departure of an occupant that joined after `since` is skipped, because the client never saw that occupant. A client
+        // that has rejoined after a move to another member gets all departures, because it is unknown whom it saw.
         let has_rejoined = (own.clients.iter()).any(|c| c.handle.key == session && c.has_rejoined);
         let is_relevant = |note: &Note| {
             if !has_rejoined {
                 return note.joined_step <= since;
             }
-            // The others may have been told that this client had left, but the client itself must not be.
+            // The others may have been told that this client had left, but the client itself must not be told so.
             let stanza = &note.forms.with_jid;
             !(is_unavailable_presence(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
         let notes = notes.filter(|note| note.step > since && is_relevant(note));
         let mut changed = self.changed_since(since);
+        // The client's own presence is replayed even if the room does not broadcast the presence of its role.
         changed.retain(|occupant| occupant.jid != own.jid);
         changed.extend((own.presence_step > since).then_some(own));
         let mut missed: Vec<(u64, Stanza)> = notes
@@ -222,10 +237,12 @@ impl Room {
 
     /// The shown occupants whose presence was last broadcast after step `since`.
     fn changed_since(&self, since: u64) -> Vec<&Occupant> {
+        // If the index does not reach back that far, visit all occupants.
         if since < self.notes.dropped_presence_step {
             let shown = self.occupants.shown(&self.config);
             return shown.filter(|o| o.presence_step > since).collect();
         }
+        // An occupant can be in the index several times. Only the entry of its latest presence counts.
         let newest_first = self.notes.presences.iter().rev();
         newest_first
             .take_while(|(step, _)| *step > since)
@@ -267,8 +284,9 @@ impl Room {
         }
     }
 
-    /// The occupants whose departure some client has not received yet. Each is listed under its address in the room, for which no
-    /// session will be found, so that loading the room announces the departure again.
+    /// The occupants whose departure some client has not received yet, to be stored with the room's current occupants. Each is
+    /// listed under its address in the room instead of its real JID. Loading the room finds no session with that address, and
+    /// therefore announces the departure again.
     pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
         let steps = clients.map(|(_, client)| {
@@ -277,7 +295,7 @@ impl Room {
                 DeliveryState::Inactive(step)
                 | DeliveryState::Behind(ReadPosition { step, .. }) => step,
             };
-            // If the session has moved to another cluster member, the last stanzas sent to it may not have arrived.
+            // If the client's session was on another member and is gone from there, the last stanzas may not have arrived.
             match client.handle.mailbox.lost_since() {
                 Some(_) => step.min(self.notes.settled_step()),
                 None => step,
@@ -297,7 +315,8 @@ pub(crate) fn departed(address: &FullJid) -> RoomOccupant {
     RoomOccupant {
         jid: address.as_str().to_owned(),
         nick: address.resource().to_owned(),
-        // No role, so that `presencebroadcast` cannot hide the departure of somebody whose presence was broadcast.
+        // Without a role, the room's option `presencebroadcast`, which selects the roles whose presence is broadcast, cannot hide
+        // the departure of somebody whom the clients have seen.
         role: String::new(),
         presence: Bytes::new(),
         sent_up_to: Position::default(),

@@ -1,6 +1,13 @@
 //! Copies a whole database between engines, table by table in key order, so that an interrupted copy can resume. A backup of
 //! PostgreSQL is a copy into an SQLite file, and a restore is a copy out of one.
 //!
+//! The target is marked as unfinished until the row count and checksum of every table match those of the source. A resumed copy
+//! reads and counts the whole source again, but writes only the rows above each table's greatest key in the target.
+//!
+//! SQLite can hold rows that PostgreSQL rejects: those with a NUL in a text, or with an overlong key from an older version. Such
+//! *risky* rows are written one at a time. `LeftOut` records those that fail, together with the rows that depend on them, so that
+//! they can be reported and left out of the comparison.
+//!
 //! A `Lease` is a PostgreSQL connection. `MovedRows` reads the rows that have moved to archive databases, as if they were still
 //! in the main one. `TABLES[0]` is the key-value table `meta`.
 
@@ -149,6 +156,7 @@ pub(crate) async fn to_file(
     Ok(counts)
 }
 
+/// Reads the next batch of a table after the row `last`, and advances `last`. Returns `None` at the end of the table.
 async fn next_postgres_batch(
     source: &mut Lease,
     moved: &mut MovedRows,
@@ -216,6 +224,7 @@ impl Side {
                         "the file has a schema that this version cannot read; use the version of Eider that created it".into(),
                     ));
                 }
+                // Read within one transaction, so that all tables are in the same state.
                 connection
                     .execute_batch("BEGIN")
                     .map_err(crate::sqlite::error)?;
@@ -510,8 +519,8 @@ async fn copy_table(
     let mut rows = source.batch(table, None).await?;
     while let Some(last) = rows.last().cloned() {
         add_rows(&mut count, &rows);
-        // Sets aside the rows that PostgreSQL may reject. This includes the range that an interrupted run has copied, to find the
-        // rows that it skipped.
+        // Set aside the risky rows, so that none of them fails a whole batch. This is also done in the range that an interrupted
+        // run has copied, because the record of the rows that it left out was lost with it.
         let risky_rows = match target {
             Side::Postgres(..) => left_out.take_risky_rows(table, &mut rows),
             Side::Sqlite(_) => Vec::new(),
@@ -527,10 +536,12 @@ async fn copy_table(
                 target.write(table, rows).await
             }
         };
+        // Read the next batch while this one is written.
         let (stored, next) = tokio::join!(writing, source.batch(table, Some(last)));
         stored?;
         rows = next?;
-        // Rows that the target may reject are written last. A resumed copy continues after the greatest key, but rechecks these.
+        // The risky rows are written after their batch. If the copy is interrupted before that, the target already has greater
+        // keys, but the resumed copy still tries these rows, because it sets them aside before it compares keys.
         left_out.write(source, target, table, risky_rows).await?;
         meter.report(table.name, count.rows);
     }

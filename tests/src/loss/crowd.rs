@@ -1,7 +1,10 @@
-//! The clients of a run: senders, and receivers with every [`ReceiverBehaviour`].
+//! Starts and stops the clients of one run of the loss test, which checks that no acknowledged message is lost under faults.
+//! Senders write to the receivers in turn, and there is one receiving account for every [`ReceiverBehaviour`]. All of them write
+//! what they send and receive into a shared `Record`, which is judged after the run.
 //!
 //! Accounts are numbered in this order: senders, one receiver per behaviour, the idle receivers of `--waiting`, contacts, room
-//! occupants and phones. An *answer* is the server's acknowledgement or bounce of a message.
+//! occupants and phones. An *answer* is the server's acknowledgement or bounce of a message. A client is *managed* if it uses
+//! stream management.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -25,7 +28,7 @@ use crate::load::fast::Device;
 use crate::load::scanner::attribute;
 
 pub const SENDERS: u32 = 5;
-/// This many senders use origin-ids.
+/// The senders with a lower number than this put origin-ids (XEP-0359) into their messages.
 const WITH_ORIGIN_IDS: u32 = 2;
 /// The sender that does not use stream management.
 const UNMANAGED: u32 = SENDERS - 1;
@@ -46,7 +49,8 @@ pub fn accounts(options: &Options) -> u32 {
         + phones::accounts(options)
 }
 
-/// Whether an account is on the remote server, if any. One sender and all receivers but the first are.
+/// Whether an account is on the remote server, in a run that has one. That server has the first sender without origin-ids, and
+/// all accounts after the first receiver, whose number is `SENDERS`.
 pub fn is_remote(account: u32) -> bool {
     account == WITH_ORIGIN_IDS || account > SENDERS
 }
@@ -161,11 +165,14 @@ impl Crowd {
     }
 
     /// Prepares for faults under which the server stays up and refuses messages.
+    ///
+    /// From now on, room occupants always try to resume. One that abandoned its session would miss the errors that are queued
+    /// there, and would send a refused message again after later ones have been stored.
     pub async fn expect_refusals(&self) -> Result<()> {
         if let Some(rooms) = &self.rooms {
             rooms.always_resumes.store(true, Ordering::Relaxed);
         }
-        // Afterwards no abandoned session has messages left that could be refused.
+        // Once everybody has an answer to a new message, no session that was abandoned earlier has messages left to refuse.
         self.wait_for_answers().await
     }
 
@@ -200,6 +207,7 @@ impl Crowd {
         Ok(())
     }
 
+    /// While they are throttled, clients send a new message only if all their earlier ones are answered.
     fn set_throttled(&self, is_throttled: bool) {
         self.record.set_throttled(is_throttled);
         if let Some(rooms) = &self.rooms {
@@ -247,6 +255,7 @@ impl Crowd {
         };
         self.stop_receiving.store(true, Ordering::Relaxed);
         self.receiving.join_all().await;
+        // Each receiver now waits for the acknowledged messages to its account, unless they are allowed to be lost.
         let mut expected = self.record.acknowledged();
         expected.retain(|account, _| {
             !self.expects_loss && !self.accounts.may_miss_messages.contains(account)
@@ -257,6 +266,7 @@ impl Crowd {
         };
         let collecting: JoinSet<()> = self.receivers.iter().cloned().map(collect).collect();
         collecting.join_all().await;
+        // Check that the test was not vacuous. `orders` has the received messages of each resource, by the way they arrived.
         let orders = self.record.all_orders();
         for Receiver {
             account,
@@ -286,7 +296,8 @@ impl Crowd {
 /// guarantees.
 async fn set_archive_preferences(options: &Options, endpoints: &Endpoints) -> Result<Accounts> {
     let behaviours = || receiving(options);
-    // A client that fetches a part of its archive gets the messages in between later.
+    // These accounts must get all messages in the order in which they were sent. That cannot be required with two resources, or
+    // of a client that fetches a part of its archive, which gets the messages in between later.
     let single_resource = behaviours()
         .filter(|(_, behaviour)| behaviour.resources().len() == 1 && !behaviour.fetches());
     let unmanaged =
@@ -294,6 +305,8 @@ async fn set_archive_preferences(options: &Options, endpoints: &Endpoints) -> Re
     let mut accounts = Accounts {
         archiving: HashMap::new(),
         single_resource: single_resource.map(|(account, _)| account).collect(),
+        // Without stream management, a message counts as delivered once the server has written it, so a crash can lose it. That
+        // is tolerated only in a run against an external deployment (`service`).
         may_miss_messages: match options.service {
             Some(_) => unmanaged.map(|(account, _)| account).collect(),
             None => HashSet::new(),

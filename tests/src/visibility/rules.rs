@@ -1,18 +1,36 @@
 //! The rules of the model. `docs/reference/who-sees-what.md` states them in plain sentences; change both together.
 //!
-//! Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false`
-//! as `MustNot`. `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
+//! A test plays random steps by six people, and after each step asks these rules what each person may see. Five people are on the
+//! local hosts A and B, and one is on a remote server. Host A has a ban list and a shared group. Host B has a hook, erases
+//! retracted messages, and can be isolated from A. The first person of each local host (`FIRST`) has a second session.
 //!
-//! A *value* is the unique text that a test step wrote, identified by the step's number. A *route* is a way to read it. A
-//! `Receipt` says how one person gets one message. `is_clear_cut` means that no special case, such as a block or a contact
-//! policy, leaves the outcome open.
+//! Each rule yields a `Verdict`. `May` means that the manual leaves the outcome open, or that it depends on timing. Verdicts are
+//! ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false` as `MustNot`. So
+//! `May & c` allows something only if `c` holds, and never requires it. `must_if(c)` is `Must` if `c` holds, and otherwise `May`,
+//! so `& must_if(c)` drops a requirement unless `c` holds. `is_clear_cut` means that no special case, such as a block or a
+//! contact policy, leaves the outcome open.
+//!
+//! A *value* is the unique text that a step wrote into a message or a profile. It is identified by the step's number, so values
+//! also serve as times, and `now` is the current step. A *route* is a way to read a value, such as the archive or a push
+//! notification. The routes that start with `Api` use a token for the reader's host, and `Card` is a vCard.
+//!
+//! A person's `Standing` in a room has their affiliation (`rank`), a verdict on whether they are an occupant (`occupancy`), the
+//! time at which they `subscribed` with MUC/Sub, and the time `since` which they have been a member or a subscriber. They are
+//! *inside* the room if they are an occupant or a subscriber. The room *bars* them if it does not exist, has banned them, or is
+//! members-only and they are no member. `filtered` has the people whom the `room_join` filter refuses.
+//!
+//! When a message is sent, `send` records a `Receipt` for each person, which `expect` consults later. Its `copy` says whether the
+//! person's own archive or offline messages have the message, or a mention of it. `live` is the delivery to an occupant, and
+//! `push` the notification. `due_by` is the route by which it must arrive as soon as the person is online. A message with an
+//! `original` is a correction of that value.
 
 use super::Route::*;
 use super::*;
 
 /// Between two addresses.
 impl Model {
-    /// Whether the person's contact policy forbids contact with this host.
+    /// Whether the person's contact policy forbids contact with this host. The policy `server` allows both local hosts, and
+    /// `host` only the person's own.
     fn excludes(&self, person: Person, host: Host) -> bool {
         match self.accounts[person].policy {
             Some("server") => host == Host::Remote,
@@ -74,6 +92,7 @@ impl Model {
     /// Whether the room deals with a person at all. This is part of every decision on entering, reading and writing.
     pub fn admits(&self, person: Person, id: RoomId) -> Verdict {
         let room = &self.rooms[id];
+        // If the policies of all owners exclude the person, only somebody who is already an occupant may stay.
         let by_owners = (May & room.people[person].occupancy) | !self.owners_exclude(person, id);
         let is_welcome = !room.bars(person) && !self.is_listed(person, id);
         by_owners & is_welcome & self.reaches_room(person, id)
@@ -115,6 +134,8 @@ impl Model {
     /// Whether a person can read a message in the room's archive.
     fn may_read_archived(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
         let room = &self.rooms[id];
+        // A room that hides its history shows only the messages since the person, or their domain, began to take part. If both
+        // have a start, a message between the two may be shown or not.
         let standings = [room.people[person], room.domains[HOST[person] as usize]];
         let starts = || standings.iter().filter_map(|standing| standing.since);
         let is_later = |start| value > start;
@@ -136,14 +157,17 @@ impl Model {
                 let arrives = must_if(self.is_enabled(to)) & self.exists(to);
                 let arrives = arrives & self.reaches(author, to);
                 let receipts = &mut message.receipts;
+                // The author's archive may keep even a message that does not arrive.
                 receipts[author].copy = arrives | May;
                 receipts[to].copy = arrives;
                 let is_muted = self.settings_of(to, Address::Person(author)).is_muted;
                 receipts[to].push = arrives & must_if(is_new) & !is_muted;
                 receipts[to].due_by = (arrives == Must).then_some(Delivery);
+                // The hook gets the messages from and to host B. It may also get one from B that does not arrive.
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
             }
             Address::Room(room) if message.is_in_room => {
+                // The hook must get the messages of B's rooms. It may get those that B's people write or are mentioned in.
                 message.hook = (May & is_from_b) | (ROOM_HOST[room] == Host::B);
                 for person in EVERYBODY {
                     let receipt = self.receipt_of(person, room, &message);
@@ -156,6 +180,7 @@ impl Model {
         self.messages.insert(self.now, message);
     }
 
+    /// How one person gets a message that a room has accepted.
     fn receipt_of(&self, person: Person, id: RoomId, message: &Message) -> Receipt {
         let room = &self.rooms[id];
         let author = message.author;
@@ -170,7 +195,8 @@ impl Model {
         let is_exempt = May & message.is_by_admin;
         let by_policy = is_exempt | !self.policy_separates(person, author);
         let mention = reads & is_known & message.mentions_everybody & by_policy;
-        // No ping can follow a notification to a remote server, so it is due only if its arrival can be awaited.
+        // A mention is required only if the test can wait for it. For a local person, a later ping shows that it has been
+        // handled. No ping can follow a mention to a remote server, so a remote person must be online to receive it.
         let is_awaited = person != author && (is_local(person) || self.is_online(person));
         let (due_by, is_required) = match is_subscribed {
             true => (Subscription, reads == Must),
@@ -178,6 +204,7 @@ impl Model {
         };
         let wakes = self.wakes(person, id, message);
         let push = reads & (is_known | room.is_inside(person)) & wakes;
+        // The end of a subscription can count as leaving the room, so a former subscriber need not be notified.
         let push = push & must_if(is_subscribed || !self.accounts[person].has_subscribed[id]);
         let push = push & (is_exempt | !self.excludes(person, HOST[author]));
         Receipt {
@@ -196,7 +223,8 @@ impl Model {
         person != message.author && !is_muted && (wants_all || message.mentions_everybody)
     }
 
-    /// A notification can show the newest unread message instead of its own, if that would notify now.
+    /// Allows additional push notifications after a step. A notification can show the newest unread message instead of its own,
+    /// so any message in a person's conversation list may be shown, if it would notify that person now.
     pub fn allow_late_pushes(&mut self) {
         let mut allowed = Vec::new();
         for (&value, message) in &self.messages {
@@ -223,7 +251,8 @@ impl Model {
         }
     }
 
-    /// Records the retraction of a chat message and its corrections. Only host B erases them.
+    /// Records the retraction of a chat message and its corrections. Only the archives on host B erase them. They must do so if
+    /// they certainly had the message and the retraction arrives. Otherwise they may keep it or not.
     pub fn retract_chat(&mut self, target: ValueId, to: Person) {
         let author = self.messages[&target].author;
         let before = self.messages[&target].receipts;
@@ -263,7 +292,8 @@ impl Model {
         let is_open = |to| self.reaches(message.author, to);
         let verdict = match (route, message.to) {
             (Hook, _) => message.hook,
-            // A notification that is already waiting can still show a lost text.
+            // A waiting notification can still show a text that the archives have lost. It is required only for the latest
+            // message, and only if no step since then can have replaced or cancelled it (`push_replaced_at`).
             (Push, _) => receipt.push & must_if(value > self.push_replaced_at && is_latest()),
             // An error can quote the stanza that caused it.
             (OtherStanza, _) => May & (reader == message.author && value == self.now),
@@ -285,13 +315,14 @@ impl Model {
     fn survives_deletion(&self, reader: Person, route: Route, value: ValueId) -> Verdict {
         let message = &self.messages[&value];
         let chat = message.conversation(reader);
+        // `deleted` is the step at which the reader last deleted the conversation, or 0.
         let deleted = chat.map_or(0, |chat| self.settings_of(reader, chat).deleted);
         match (route, message.to) {
             _ if value > deleted => Must,
             (Conversations | ApiConversations, _) | (Archive | Search, Address::Person(_)) => {
                 MustNot
             }
-            // In a cluster, the room's member learns of it a moment later.
+            // In a cluster, the member that serves the room learns of the deletion a moment later.
             (RoomArchive(_) | RoomSearch(_), _) => May & (deleted == self.now),
             _ => Must,
         }
@@ -343,12 +374,16 @@ impl Model {
     pub fn is_in_list(&self, reader: Person, id: RoomId, value: ValueId) -> Verdict {
         let room = &self.rooms[id];
         let standing = room.people[reader];
+        // A member through their domain may have the room in the list. Their own membership or subscription requires it.
         let listed = (May & (room.rank(reader) >= Rank::Member)) | standing.since.is_some();
-        // The list belongs to the account, so being an occupant need not replace the password.
+        // The list belongs to the account and not to a session. So a room with a password is required there only for a
+        // subscriber, and being an occupant is not enough.
         let needs_occupancy = room.password.is_some() && standing.subscribed.is_none();
         self.may_read_archived(reader, id, value) & listed & must_if(!needs_occupancy)
     }
 
+    /// Whether a value of a profile appears. `stored` says that the server has it, `served` that the reader can also reach its
+    /// owner, and `published` that the access model of its PEP node allows the reader too.
     fn expect_profile(&self, reader: Person, route: Route, value: ValueId) -> Verdict {
         let Some(profile) = self.profiles.get(&value) else {
             return MustNot;
@@ -357,7 +392,7 @@ impl Model {
         let field = profile.field;
         let account = &self.accounts[owner];
         let is_own = reader == owner;
-        // The data node keeps earlier avatars.
+        // The PEP node with the avatars' data may keep earlier ones, but not those of a removed account with the same name.
         let is_kept = field == Field::Avatar && self.exists(owner) && value > account.created;
         let stored = (May & is_kept) | profile.is_current;
         let served = stored & self.reaches(reader, owner) & must_if(self.is_enabled(owner));
@@ -370,6 +405,7 @@ impl Model {
         match (route, field) {
             (Card(of), _) if of != owner => MustNot,
             (Card(_), Field::Note) => served,
+            // `is_in_card` means that the avatar has always been open to everybody.
             (Card(_), Field::Avatar) => published & must_if(profile.is_in_card),
             (Card(_), Field::Name | Field::Email) if HOST[reader] == HOST[owner] => served,
             (Card(_), Field::Name | Field::Email) => served & is_contact,

@@ -1,8 +1,16 @@
-//! A simple reference model of the state: ordered maps, without sharing or cached counts.
+//! A simple reference model of the replicated state: ordered maps, without sharing or cached counts. Tests apply the same random
+//! log entries to the model and to the real `State`, and compare the two.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals (writes), from the sequence number `floor` on. The keys of a dead run are
-//! *orphaned*.
+//! An entry has *proposals* (writes) and at most one internal command. Each change of the store gets the next *revision*.
+//!
+//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. A key can have
+//! a run as its *owner*. When that run is declared dead, the key is *orphaned*, and a later `CleanUp` command removes it.
+//!
+//! A run numbers its proposals with a *sequence* number from 1, and resends those that are not answered. So that none is applied
+//! twice, the run's *window* keeps the results of its recent proposals, from the sequence number `floor` on. A resent proposal
+//! gets its stored result, or is `Stale` if it is below the floor.
+//!
+//! The *format* is the version of the replicated data, which every member must be able to read.
 
 use super::*;
 use crate::state::record::Record;
@@ -18,11 +26,12 @@ pub(super) struct Model {
     limits: Limits,
     rows: BTreeMap<Bytes, Row>,
     revision: u64,
-    /// Live runs: member, floor, results.
+    /// The window of each live run: its member, its floor, and its results by sequence number.
     live: BTreeMap<Incarnation, (MemberId, u64, BTreeMap<u64, Outcome>)>,
-    /// Last run and nonce of each member, and the highest format it reads.
+    /// Each member's latest run, the random nonce of that process, and the highest format that it can read.
     members: BTreeMap<MemberId, (Incarnation, BootNonce, u16)>,
     format: u16,
+    /// The members that were removed, and may never register again.
     removed: Vec<MemberId>,
 }
 
@@ -69,6 +78,7 @@ impl Model {
         let Some((_, floor, results)) = self.live.get_mut(&run) else {
             return ProposalFate::Dead;
         };
+        // The run no longer needs the results below `lowest_unanswered`.
         *floor = (*floor).max(proposal.lowest_unanswered);
         results.retain(|at, _| at >= floor);
         if sequence < *floor {
@@ -91,6 +101,7 @@ impl Model {
         };
         let (_, floor, results) = self.live.get_mut(&run).expect("live");
         results.insert(sequence, outcome.clone());
+        // The window has two limits: on its results, and on the writes in them. Both are met by raising the floor.
         let window = self.limits.window_results as u64;
         *floor = (*floor).max((sequence + 1).saturating_sub(window));
         results.retain(|at, _| at >= floor);
@@ -125,6 +136,7 @@ impl Model {
             Expect::Revision(expected) if current != Some(expected) => return Conflict(current),
             _ => {}
         }
+        // Any other action is a deletion. Deleting a missing key succeeds, but uses no revision.
         let Action::Put { value, owner } = &write.action else {
             if self.rows.remove(&key).is_none() {
                 return Written(Revision(self.revision));
@@ -146,6 +158,7 @@ impl Model {
             owner: *owner,
         };
         let old = self.rows.insert(key.clone(), row);
+        // A store that is already over its limit still accepts writes that do not make it larger.
         if self.bytes() > before.max(self.limits.store_bytes) {
             match old {
                 Some(old) => self.rows.insert(key, old),
@@ -206,6 +219,7 @@ impl Model {
                 CommandResult::Removed(new)
             }
             InternalCommand::Format(format) => {
+                // The format never decreases, and rises only if all members can read the new one.
                 if self.members.values().all(|(.., reads)| reads >= format) {
                     self.format = self.format.max(*format);
                 }
@@ -223,17 +237,20 @@ impl Model {
         if self.removed.contains(&registration.member) {
             return Registered::Removed;
         }
+        // `formats` is the range of formats that the member can read, so `.1` is the highest.
         if registration.info.formats.1 < self.format {
             return Registered::Format(self.format);
         }
         let row = self.members.get(&registration.member).copied();
         let latest = row.map(|(run, ..)| run);
+        // The same nonce means the same process, which has repeated its registration.
         if let Some((run, nonce, _)) = row
             && nonce == registration.nonce
             && self.live.contains_key(&run)
         {
             return Registered::As(run);
         }
+        // A registration names the member's latest run that it knows of. This stops a delayed one from ending a later run.
         if latest != registration.latest {
             return Registered::Superseded(latest);
         }

@@ -1,4 +1,12 @@
-//! An entry of the conversation list, which combines the summary of an archive with the user's state, and the list's order.
+//! An entry of the conversation list, and the order of that list.
+//!
+//! An entry combines two sources. The `Summary` comes from an archive, whose rows are numbered by *position*. It has the
+//! conversation's latest message, its unread messages, and their corrections. The `State` comes from the user's stored choices
+//! (`States`) and bookmarks.
+//!
+//! Muting, pinning and leaving last until the user changes them. The marks "archived", "deleted" and "unread" last only until the
+//! next message. Each is stored as the stanza-id of the archive's last row at that time, so a mark is in effect as long as no
+//! message of the conversation is newer than that id.
 
 use std::collections::HashMap;
 
@@ -25,7 +33,7 @@ pub struct Conversation {
     pub at: Timestamp,
     /// The row that has the latest message as it now reads: its newest correction, or the message itself.
     pub shown: Position,
-    /// The same for the newest unread message.
+    /// Like `shown`, for the newest unread message.
     pub newest_unread: Option<Position>,
     /// The number of unread messages, up to 100. It is at least 1 if the user has marked the conversation as unread.
     pub unread: u32,
@@ -35,7 +43,7 @@ pub struct Conversation {
     pub is_members_only: bool,
 }
 
-/// The sort key of the conversation list, which is sorted in descending order.
+/// The sort key of the conversation list. The order is descending: pinned conversations first, and then the newest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub is_pinned: bool,
@@ -50,7 +58,7 @@ impl Conversation {
         }
     }
 
-    /// Its part of the list's total.
+    /// Its share of the list's total. Conversations that are muted or left do not count.
     pub fn counted(&self) -> u32 {
         if self.state.is_counted() {
             self.unread
@@ -60,12 +68,15 @@ impl Conversation {
     }
 }
 
-/// The total of unread messages, which is also the badge.
+/// The total of unread messages, which is also the badge on the app's icon.
 pub fn total(list: &[Conversation]) -> u32 {
     list.iter().map(Conversation::counted).sum()
 }
 
-/// Where a list continues after a page that ended with the conversation `with`, which was at `place` and may have moved since.
+/// The index at which the next page starts, after a page that ended with the conversation `with` at `place`.
+///
+/// If that conversation has moved since, for example because of a new message, the page starts where it used to be. Entries with
+/// exactly the same place may then be repeated, but none is skipped.
 pub fn index_after(list: &[Conversation], with: &str, place: Place) -> usize {
     let unmoved = list
         .iter()
@@ -86,7 +97,8 @@ pub(super) struct Entries<'a> {
 }
 
 impl Entries<'_> {
-    /// The entry for a chat, or for a `room`. `last` is the end of the archive that the summary covers.
+    /// The entry for a chat, or for a `room`. `last` is the end of the archive that the summary covers. Returns `None` if the
+    /// conversation has no message.
     pub fn build(
         &self,
         with: String,
@@ -98,13 +110,18 @@ impl Entries<'_> {
         let owner = room.map_or(self.account, |room| room.id);
         let is_subscribed = room.is_some_and(|room| room.is_subscribed);
         let bookmark = self.bookmarks.get(with.as_str());
+        // First read the choices that a new message does not end: muted, pinned and left.
         let mut state = self
             .states
             .persistent_parts(&with, bookmark, is_subscribed, self.now);
-        // The rooms of other servers are in the list only for their invitations and private messages.
+        // A remote room has no `room` here. It is in the list only for its invitations and private messages, which must count
+        // even if the user has left it.
         state.has_left &= room.is_some();
+        // Then add the marks whose stanza-ids are not older than the latest message.
         let covers_latest = |id: &str| self.ids.decode(owner, id) >= Some(latest);
         self.states.complete(&with, &mut state, covers_latest);
+        // Messages are never unread if the user has deleted them, or if they were sent before the user took part in the room
+        // (`room.start`).
         let deleted = self.states.deleted_up_to(&with, owner, self.ids);
         let start = deleted.max(room.map(|room| room.start));
         summary.mark_read(start.unwrap_or_default().0);
@@ -118,6 +135,7 @@ impl Entries<'_> {
             latest: Position(latest),
             at: Timestamp(at),
             shown: summary.current(latest),
+            // `unread` has the newest message first.
             newest_unread: summary.unread.first().map(|one| summary.current(*one)),
             unread: (summary.unread.len() as u32).max(state.is_marked_unread.into()),
             state,

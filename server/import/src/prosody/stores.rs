@@ -1,4 +1,12 @@
-//! Which stores are imported, which code reads each, and what is reported about the others.
+//! Decides which stores are imported, which code reads each, and what is reported about the others.
+//!
+//! Prosody keeps named *stores* for each host, such as `roster`. A store has either one Lua *table* for each user, or an
+//! *archive*, which is a list of entries with XML elements. A `ReadLocation` names the host, the store and the user. In the
+//! stores of a room service, the "user" is a room.
+//!
+//! Two relatives of Prosody are read too. Snikket adds *circles*, which become shared groups: `group_info` has their names, and
+//! `groups` their members. Metronome keeps messages and PEP nodes in tables instead of archives. Its `archiving` has one table
+//! for each account, `stanza_log/DATE` one for each room, and `pep/USER` one for each node of that user.
 
 use super::{Entry, ReadLocation, Reader, is_among};
 use crate::lua::Value;
@@ -32,6 +40,7 @@ pub(super) fn kind(store: &str) -> Kind {
         "group_info" | "groups" => Kind::Group,
         "pep" => Kind::Node,
         _ if store.starts_with("pep/") => Kind::Node,
+        // Prosody's `pep` lists a user's nodes, and the archive `pep_NODE` has the items of one node.
         _ if store.starts_with("pep_") => Kind::Item,
         _ if store.starts_with("stanza_log/") => Kind::Archived,
         _ => Kind::Other,
@@ -56,13 +65,13 @@ impl Reader<'_> {
         Ok(false)
     }
 
-    /// Reads what a store has for one user. Stores come in the order of their names.
+    /// Reads one user's table in a store. Stores come in the order of their names, so `group_info` is read before `groups`.
     pub(super) fn table(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
         if !matches!(table, Value::Table(_)) {
             return self.skip(at, kind(at.store), "it is not a table");
         }
         match (kind(at.store), at.store.split_once('/')) {
-            // These are Metronome's lists of nodes and of uploaders.
+            // Tables without a user are Metronome's lists of nodes and of uploaders, which the import does not need.
             (Kind::Node | Kind::Upload, _) if at.user.is_empty() => Ok(()),
             (Kind::Node, Some((_, user))) => self.metronome_node(at, user, table),
             (Kind::Node, None) => self.nodes(at, table),
@@ -72,6 +81,7 @@ impl Reader<'_> {
             (Kind::Private, _) => self.private(at, table),
             (Kind::Blocked, _) => self.block_list(at, table),
             (Kind::PrivacyList, _) => self.privacy(at, table),
+            // The table maps addresses to exceptions. Its `metadata`, the value under the key `false`, has the default.
             (Kind::ArchivePreferences, _) => self.preferences(at, table.metadata(), table),
             (Kind::LastActivity, _) => self.last_activity(at, table),
             (Kind::Group, _) if at.store == "groups" => self.circle_members(at, table),

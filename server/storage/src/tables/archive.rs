@@ -1,8 +1,16 @@
-//! The tables of archives and queued messages.
+//! Declares the tables of archives and queued messages, for copying a database and for deleting and exporting personal data.
 //!
-//! When an account is removed, its rows are deleted by the feature itself (`Removed`), by a generated statement (`Deleted`), or
-//! by one that runs in steps afterwards (`Swept`). `Kept` rows outlast even an erasure, for the given reason. `WithOwner` means
-//! that a host's rows are deleted with its accounts and rooms.
+//! `key` is the number of leading columns that form the primary key.
+//!
+//! `account` says what becomes of the rows that concern an account when it is removed. They are deleted by the feature itself
+//! (`Removed`), by a generated statement (`Deleted`), or by one that runs in steps afterwards (`Swept`). `Kept` rows remain, for
+//! the given reason, even if the account is *erased*, which otherwise also deletes what other rows record about it. The rows are
+//! selected by a column with the account's id (`Id`, or just the column's name), by a column with its JID (`Address`), or by an
+//! SQL condition in which `{jid}` stands for its bare JID (`Where`).
+//!
+//! `host` says whether an erased host's rows are deleted with its accounts and rooms (`WithOwner`), or remain (`Stays`). `export`
+//! says whether `eider export` writes the rows. The constants are reasons: the server's own bookkeeping (`BOOKKEEPING`), other
+//! people's data (`OF_OTHERS`), and messages that wait to be sent (`WAITING`).
 //!
 //! An `owner` is the account or room that has an archive, and a position (`pos`) numbers the rows in that archive.
 
@@ -34,7 +42,7 @@ pub(super) const IMPORTED_ID: Table = Table {
     columns: &[("owner", Integer), ("id", Text), ("pos", Integer)],
 };
 
-/// A digest of each other imported value, and the last run of the import (`pass`) that found it.
+/// A digest of every imported value that is not a message, and the last run of the import (`pass`) that found it.
 pub(super) const IMPORTED_MARK: Table = Table {
     name: "imported_mark",
     key: 2,
@@ -49,8 +57,9 @@ pub(super) const IMPORTED_MARK: Table = Table {
     ],
 };
 
-/// `pos_floor` keeps the positions of deleted rows from being reused. `acked_up_to` is the watermark, and `acked_above` has the
-/// acknowledged ranges above it.
+/// The state of each archive. New positions are above `pos_floor`, so that those of deleted rows are not reused. `acked_up_to` is
+/// the watermark: the position up to which the account's clients have acknowledged everything. `acked_above` has the acknowledged
+/// ranges above it.
 pub(super) const OWNER: Table = Table {
     name: "archive_owner",
     key: 1,
@@ -65,7 +74,7 @@ pub(super) const OWNER: Table = Table {
     ],
 };
 
-/// A stanza that rows of `archive` share. `owners` counts these rows.
+/// A stanza that several rows of `archive` can share, such as the sender's and the recipient's. `owners` counts these rows.
 pub(super) const MESSAGE: Table = Table {
     name: "message",
     key: 1,
@@ -78,9 +87,9 @@ pub(super) const MESSAGE: Table = Table {
     columns: &[("id", Integer), ("owners", Integer), ("bytes", Bytes)],
 };
 
-/// A row refers to a shared `message`, or has its stanza in `own_bytes`. `unpacked_size` and `words` belong to PostgreSQL's
-/// compact rows, whose `own_bytes` are packed. The bits of `flags` include 1 (visible to queries), 2 (a delivery debt) and 4
-/// (sent by the owner). `peer` is the other party's bare JID.
+/// The messages in each archive. A row refers to a shared `message`, or has its stanza in `own_bytes`. On PostgreSQL, a *compact*
+/// row has compressed `own_bytes`, and only such rows use `unpacked_size` and `words`. The bits of `flags` include 1 (visible to
+/// queries), 2 (a delivery debt) and 4 (sent by the owner). `peer` is the other party's bare JID.
 pub(super) const ARCHIVE: Table = Table {
     name: "archive",
     key: 2,
@@ -140,7 +149,8 @@ pub(super) const RESEND_KEY: Table = Table {
     columns: &[("account", Integer), ("at", Integer), ("key", Bytes)],
 };
 
-/// Messages from the local `host` to `domain`. A row does not name its sender's account, so `account` selects the whole host.
+/// Messages from the local `host` that the remote `domain` has not confirmed yet. No column names the sender's account, so the
+/// condition in `account` selects all rows of the account's host.
 pub(super) const OUTBOX: Table = Table {
     name: "outbox",
     key: 1,

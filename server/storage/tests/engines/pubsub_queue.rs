@@ -1,7 +1,12 @@
-//! The queue of pubsub events on PostgreSQL, which keeps deleted rows while a backup runs.
+//! Tests the queue of pubsub *events* (pending notifications) on PostgreSQL. While a backup holds a snapshot, PostgreSQL keeps
+//! all deleted rows and old row versions. Two mechanisms keep a busy node from getting ever slower during that time.
 //!
-//! A node numbers its events, and a busy node *reserves* numbers in advance to update its row less often. To skip deleted rows,
-//! a read starts above the node's *floor*: a cached number up to which no event exists.
+//! A node numbers its items and events from one counter, `item_seq` in its row. Once it has used 100 numbers, it *reserves*
+//! 10,000 at a time: it advances `item_seq` that far, and counts in another table. That table also takes the changes of the
+//! node's size, so that the node's own row is rarely updated.
+//!
+//! To skip deleted events, a read starts above the node's *floor*: a cached number up to which no event exists. The search for
+//! pending nodes sets the floors, and they expire after a second.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,6 +35,7 @@ async fn create(server: &Postgres, s: &Arc<dyn Storage>, name: &str) -> i64 {
     node
 }
 
+/// Publishes item `n` to a node that keeps two items, and queues an event whose message is `n`.
 async fn publish(s: &Arc<dyn Storage>, node: i64, n: i64) {
     let notification = PubsubNotifications {
         message: Bytes::from(n.to_string()),
@@ -59,6 +65,7 @@ async fn publications_during_a_backup_skip_the_deleted_events() {
     let s = open(&server).await;
     let node = create(&server, &s, "news").await;
     let url = server.url("eider");
+    // An open snapshot stands in for the backup.
     let mut backup = PgConnection::connect(&url).await.expect("connects");
     for sql in ["BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1"] {
         sqlx::query(sql).execute(&mut backup).await.expect("runs");
@@ -67,6 +74,7 @@ async fn publications_during_a_backup_skip_the_deleted_events() {
         publish(&s, node, n).await;
         assert_eq!(notify(&s).await, [n.to_string()]);
     }
+    // The node's size must be right although it is counted in two places. Two items are left.
     let bytes = s.pubsub_bytes(SERVICE).await.expect("reads");
     assert_eq!(bytes, 2 * "<tune>299</tune>".len() as u64);
     // A connection reports its statistics when it ends, at the latest.
@@ -84,23 +92,28 @@ async fn publications_during_a_backup_skip_the_deleted_events() {
     }
     let versions =
         number_of("SELECT n_tup_upd FROM pg_stat_user_tables WHERE relname = 'pubsub_node'");
-    // Only the first 50 publications update it, because they reserve no numbers yet.
+    // Each publication uses two numbers, so only about the first 50 come before the reservation and update the node's row.
     assert!(versions < PUBLICATIONS, "{versions} updates");
     let read =
         number_of("SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'pubsub_event'");
+    // Without floors, a single read for each publication would already visit this many index entries of deleted events.
     let one_scan_each = PUBLICATIONS * PUBLICATIONS / 2;
     assert!((PUBLICATIONS..one_scan_each).contains(&read), "{read}");
 }
 
+/// Version 0.2.0 knows no reservations, and uses `item_seq` directly. Items and events must stay in order all the same, and a
+/// subscriber must get exactly the events after the number in its `since`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reserved_numbers_work_beside_an_older_member() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let s = open(&server).await;
     let node = create(&server, &s, "news").await;
     let sql = |sql: &str| server.sql("eider", sql).expect("runs");
+    // Make the node busy, so that the next publication reserves numbers.
     sql("UPDATE pubsub_node SET item_seq = 500");
     publish(&s, node, 1).await;
-    // These are the statements with which version 0.2.0 subscribes and publishes.
+    // These are the statements with which version 0.2.0 subscribes and publishes. Each ends the reservation: a subscription
+    // through a trigger, and a publication by changing `item_seq`.
     sql(
         "INSERT INTO pubsub_subscription (node, jid, subid, state, options, since)
          SELECT id, 'cat@x', '', 'subscribed', '', item_seq FROM pubsub_node",
@@ -129,6 +142,7 @@ async fn floors_hide_neither_other_nodes_nor_reused_numbers() {
         nodes.push(create(&server, &s, name).await);
     }
     nodes.sort_unstable();
+    // Give only the middle node a floor. The search must still find the nodes before and after it.
     publish(&s, nodes[1], 0).await;
     assert_eq!(notify(&s).await, ["0"]);
     for (node, n) in nodes.iter().zip(1..) {
@@ -136,6 +150,7 @@ async fn floors_hide_neither_other_nodes_nor_reused_numbers() {
     }
     assert_eq!(notify(&s).await, ["1", "2", "3"]);
 
+    // A failover or a restore can set the numbers back. The next event is then below the floor, until that expires.
     let set_back = "TRUNCATE pubsub_item; UPDATE pubsub_node SET item_seq = 0";
     server.sql("eider", set_back).expect("runs");
     publish(&s, nodes[1], 4).await;
