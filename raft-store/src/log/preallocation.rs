@@ -2,6 +2,13 @@
 //!
 //! A segment (log file) is filled with zeros before use, so that later syncs need not update file system metadata. The *spare* is
 //! the finished segment that the writer will use next.
+//!
+//! The job and the log's writer hand the spare over through `Shared`. When its segment is full, the writer takes a `Ready` spare
+//! and leaves `Building` in its place, which asks this job for another one. A writer that finds `Building` waits, and one that
+//! finds `Failed` reports that the disk is full.
+//!
+//! Each step of the job deletes one obsolete segment or, if there is none, works on the spare. Deletion comes first, so that the
+//! space is free before more is needed.
 
 use super::frame::Nonce;
 use super::segment::{self, Header, Segment};
@@ -39,6 +46,8 @@ impl UnfinishedSegment {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
+        // The nonce goes into the checksum of each record (frame) in this segment. Callers do not know it, so they cannot write
+        // an entry whose contents look like a valid frame.
         let mut nonce = Nonce::default();
         random.fill(&mut nonce);
         let mut file = disk.open(&path, Open::Create)?;
@@ -100,6 +109,7 @@ pub fn make(
     in_progress.finish(settings, disk)
 }
 
+/// The background job. It keeps the partly filled spare from one step to the next.
 pub struct SegmentJob {
     shared: Arc<Shared>,
     in_progress: Option<UnfinishedSegment>,
@@ -180,6 +190,7 @@ impl Job for SegmentJob {
         if matches!(state.spare, Spare::Ready(_)) {
             return Next::Wait(removal.is_err().then_some(RETRY_DELAY));
         }
+        // Startup may have found several unused segments on disk. They are used up before a new one is created.
         if let Some(segment) = state.more_spares.pop_front() {
             state.spare = Spare::Ready(segment);
             drop(state);
@@ -196,7 +207,7 @@ impl Job for SegmentJob {
 }
 
 impl Drop for SegmentJob {
-    /// Wakes a writer that waits for a segment, even after a panic.
+    /// Marks an unfinished spare as failed when the job ends, even after a panic. The writer would otherwise wait for it forever.
     fn drop(&mut self) {
         let mut state = self.shared.lock();
         if matches!(state.spare, Spare::Building) {

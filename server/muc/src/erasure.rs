@@ -1,7 +1,14 @@
-//! Removes an erased account from a room's archive and history. A retraction alone leaves the nickname, the occupant id and the
-//! real address, and skips receipts and markers.
+//! Removes an erased account from a room's archive and from its history, which is the copy of recent messages in memory.
+//! Retracting the messages would not be enough: that leaves the nickname, the occupant id and the real address, and skips
+//! receipts and markers.
 //!
-//! The rows stay, because clients continue their archive queries from them.
+//! The archive rows stay, because clients continue their queries from them. Each row's stanza is replaced with a *tombstone*: a
+//! message that only says that it was retracted. The row's `peer`, which is its sender's real address, becomes the room's
+//! address.
+//!
+//! A user who has moderated (retracted) somebody else's message is also named in two more places (XEP-0425): in the room's
+//! *announcement* of that moderation, which is one of the user's rows, and in the tombstones of the moderated message and its
+//! corrections, which are their author's rows. Both are built again with the room as the moderator.
 
 use eider_base::clock;
 use eider_core::messages::stanza_ids::imported_id;
@@ -16,7 +23,8 @@ use eider_xmpp::stanza::Stanza;
 use crate::moderation::CORRECTED_WITHIN;
 use crate::task::Task;
 
-/// The moderator's address in the element `name` of an announcement or a tombstone (XEP-0425 §3.1, §4), and that element's id.
+/// The moderator's address in the element `name`, and that element's id (XEP-0425 §3.1, §4). An announcement has `retract`, with
+/// the id of the moderated message. A tombstone has `retracted`, with the id of the announcement.
 fn moderator_in(message: &Stanza, name: &str) -> Option<(String, String)> {
     let element = message.find(name, ns::RETRACTION)?.element();
     let by = element.child("moderated", ns::MODERATION)?.attr("by")?;
@@ -24,8 +32,8 @@ fn moderator_in(message: &Stanza, name: &str) -> Option<(String, String)> {
 }
 
 impl Task {
-    /// Replaces the first `rows` of `sender` with tombstones from the room itself. Returns `None` unless that is known to be
-    /// stored.
+    /// Erases one page of the archive. `rows` must be the oldest rows that still have `sender` as their peer. Returns `None`
+    /// unless the change is known to be stored.
     pub(crate) async fn erase_rows(
         &mut self,
         sender: &BareJid,
@@ -45,12 +53,13 @@ impl Task {
         for row in rows {
             let message = Stanza::parse_stored(row.bytes.clone()).ok();
             let mut replacement = blank.clone();
-            // If the erased user moderated a message, that message stays retracted. The room replaces the user as the
-            // moderator, and the reason is removed.
+            // An announcement comes from the room's bare address, unlike a user's own retraction. The moderated message stays
+            // retracted, but the room replaces the user as the moderator, and the reason is removed.
             if let Some(message) = &message
                 && message.from().is_some_and(|from| from.is_bare())
                 && let Some((by, target)) = moderator_in(message, "retract")
             {
+                // The tombstones of this moderation name the same moderator, and the id of this announcement.
                 let mark = (by, message.id().unwrap_or_default().into_owned());
                 let tombstones = self.moderated_rows(sender, &target, &mark).await?;
                 let room = self.room()?;
@@ -61,13 +70,16 @@ impl Task {
                     reason: None,
                 };
                 let (announcement, retracted) = room.moderation(&moderated, &target, row.at);
+                // A redaction holds the new tombstones: those for the archive are committed below, and the rest of it updates the
+                // history afterwards.
                 let mut redaction = room.redaction_for(&tombstones, &retracted);
                 commit.tombstones.append(&mut redaction.tombstones);
                 redactions.push(redaction);
                 replacement = announcement;
             }
             let (pos, mut bytes) = (row.pos, replacement.as_bytes().clone());
-            // Clients know an imported message by its old id.
+            // Clients know an imported message by the stanza-id that its old server gave it, so the replacement keeps that id.
+            // Other stanza-ids are derived from the position.
             let old_id = message.and_then(|message| imported_id(&message, address.as_str()));
             if let Some(id) = &old_id {
                 let id = stanza_id::fragment(address.as_str(), id);
@@ -92,8 +104,9 @@ impl Task {
             .ok()
     }
 
-    /// The tombstones of the message `target` and of its corrections for which [`moderator_in`] returns `mark`. The moderator's
-    /// own messages are left out, because they are erased anyway. Returns `None` if a query fails.
+    /// Finds the tombstones that one moderation left for the message `target` and its corrections. They are those for which
+    /// [`moderator_in`] returns `mark`: the moderator's address and the announcement's id. The moderator's own messages are left
+    /// out, because they are erased anyway. Returns `None` if a query fails.
     async fn moderated_rows(
         &mut self,
         moderator: &BareJid,
@@ -111,7 +124,8 @@ impl Task {
             ..ArchiveFilter::default()
         };
         let mut rows = self.rows(owner, &original, 1).await.ok()?;
-        // Retention can have deleted the message, but not yet its corrections.
+        // Corrections are among the next messages of the same sender. If retention has already deleted the original, its sender
+        // is unknown, and the next messages of all senders are searched.
         let later = ArchiveFilter {
             with: rows.first().map(|row| (row.peer.clone(), None)),
             after: Some(position),

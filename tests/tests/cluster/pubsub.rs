@@ -1,4 +1,10 @@
 //! Pubsub nodes have their homes on all members, and their subscribers miss nothing when a home moves or dies.
+//!
+//! A node's *home* is the member that sends its notifications. It notifies one *page* (batch) of subscribers at a time, and sends
+//! each other member one copy for all the subscribers there. `pin` moves the home of a node or an account to a given member.
+//!
+//! Items are numbered. `feed::expect` reads a range of them, given as the first and the last number, and fails if one is missing,
+//! repeated or out of order.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -52,9 +58,11 @@ impl Stage {
         })
     }
 
-    /// Creates a node whose home is this member, and subscribes everybody.
+    /// Creates a node whose home is this member, and subscribes everybody. `kind` is the message type of its notifications:
+    /// `normal` ones are stored in the subscribers' archives, and `headline` ones are not.
     async fn node(&mut self, home: usize, kind: &str) -> Result<String> {
         self.nodes += 1;
+        // A node's home follows from a hash of its name, so this looks among 100 names for one that has the wanted home.
         let names = (0..100).map(|number| format!("{SERVICE}/n{}-{number}", self.nodes));
         let names: Vec<String> = names.collect();
         let (id, homes) = (
@@ -115,9 +123,11 @@ async fn a_page_is_sent_once_per_member(stage: &mut Stage, home: usize) -> Resul
     feed::publish(&mut stage.publisher, &node, 1, &text).await?;
     stage.all_get(std::slice::from_ref(&node), (1, 1)).await?;
     let notified = metric(&stage.cluster.members[home], NOTIFICATIONS).await? - notified;
+    // Each of the three accounts has subscribed its bare JID and `RESOURCES` full JIDs.
     let wanted = 3 * (1 + RESOURCES);
     ensure!(notified as usize == wanted, "it has notified {notified}");
     let sent = metric(&stage.cluster.members[home], BYTES).await? - sent;
+    // Only one copy may go to each of the two other members, however many subscriptions they serve.
     ensure!((sent as usize) < 3 * text.len(), "it has sent {sent} bytes");
 
     let delete = format!("pubsub delete {SERVICE} {node}");
@@ -148,6 +158,7 @@ async fn moves_keep_the_order(stage: &mut Stage) -> Result<()> {
         anyhow::Ok(())
     };
     let publishing = async {
+        // The flag is read before each round, so that one whole round follows the last move.
         let (mut number, mut is_last) = (0, false);
         while !is_last {
             is_last = has_moved.load(Ordering::Relaxed);
@@ -166,13 +177,15 @@ async fn moves_keep_the_order(stage: &mut Stage) -> Result<()> {
     tokio::try_join!(moving, publishing).map(drop)
 }
 
-/// The database refuses the copy for the first subscriber of a page until the node has moved.
+/// The database refuses the copy for the first subscriber of a page until the node has moved. The later subscribers have been
+/// notified by then, and the new home must not notify them again.
 async fn a_move_during_retries_repeats_nothing(stage: &mut Stage) -> Result<()> {
     let nodes = [stage.node(1, "normal").await?];
     let cluster = &stage.cluster;
     let database = cluster.dsn.rsplit('/').next().context("no database")?;
     let sql = |sql: &str| block_in_place(|| cluster.database.sql(database, sql));
     let mut subscribers: Vec<_> = stage.subscribers.iter_mut().collect();
+    // A page is ordered by JID. The `@` makes the names sort as their JIDs do, even if one name is a prefix of another.
     subscribers.sort_by_key(|(user, _)| format!("{user}@"));
     let (user, refused) = subscribers.remove(0);
     sql(&format!(
@@ -194,7 +207,8 @@ async fn a_move_during_retries_repeats_nothing(stage: &mut Stage) -> Result<()> 
     stage.all_get(&nodes, (2, 2)).await
 }
 
-/// One node has its home on the member that fails, and both have a subscriber there.
+/// Member 2 fails. It is the home of one of the two nodes, and of one subscriber of both, who is offline meanwhile. It is frozen
+/// before the items are published, so that their notifications are still pending when it is killed.
 async fn a_failover_loses_nothing(mut stage: Stage) -> Result<()> {
     let nodes = [
         stage.node(2, "normal").await?,

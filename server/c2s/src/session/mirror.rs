@@ -1,10 +1,20 @@
 //! Keeps a resumable session's *mirror* up to date. The mirror is a backup of the session on the successor (`Heir`): the cluster
 //! member that would take over the account if this one, its *home*, failed.
 //!
-//! The session updates the mirror before it writes to its client. The mirror has therefore counted every stanza that the client
-//! has counted, and the client can resume after a failover.
+//! Stream management (XEP-0198) counts the stanzas in each direction, and a client can resume only if the server's counts cover
+//! its own. The session therefore updates the mirror before it writes to its client. Before each write, `send_mirror_update`
+//! sends the changes. If it returns true, the session pauses in `poll_mirror` until the successor confirms them, and then writes.
 //!
-//! A session that was restored from its mirror is `orphaned` until its client resumes.
+//! The session waits only for a successor that has been answering promptly (`Heir::Prompt`). A `Slow` one gets the updates, but
+//! is not waited for, and an `Unreached` one gets nothing. The mirror can then fall behind the client, and `has_passed_mirror`
+//! detects that after a failover.
+//!
+//! An update usually carries only the counters and the newly sent stanzas. The rarely changing *state* (presence, flags and
+//! joined rooms) is added when the version of the session's handle has changed. A *whole* update replaces the entire mirror.
+//!
+//! A session that was restored from its mirror is `orphaned` until its client resumes. That field holds `sent`, the count of sent
+//! stanzas as it was restored, and `has_missed`, which says that the failed home may have been holding back presence for an
+//! inactive client. Such presence is lost, so it is sent again when the client resumes.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -36,10 +46,12 @@ pub(super) struct Mirrored {
     acknowledged: u32,
     /// The count of the client's stanzas that the server has handled.
     handled: u32,
+    /// Whether the client has declared itself inactive (XEP-0352).
     is_inactive: bool,
-    /// Whether the successor has confirmed this state.
+    /// Whether the wait for the confirmation of this state is over, so that output need not wait again.
     is_confirmed: bool,
-    /// The pending confirmation, if the session is waiting for it.
+    /// The pending confirmation, if the session is waiting for it. It yields false if the update failed. A timeout yields true,
+    /// and the successor then counts as slow.
     confirmation: Option<BoxFuture<'static, bool>>,
 }
 
@@ -74,7 +86,8 @@ impl Session {
         }
     }
 
-    /// Whether a client that has handled `h` stanzas has received some that the mirror did not have.
+    /// Whether a client that resumes with the count `h` has received stanzas that the mirror did not have. Its resumption must
+    /// then fail. The counters wrap around, so their difference is compared as a signed number.
     pub(super) fn has_passed_mirror(&self, h: u32) -> bool {
         self.orphaned
             .is_some_and(|orphaned| h.wrapping_sub(orphaned.sent).cast_signed() > 0)
@@ -87,11 +100,12 @@ impl Session {
             return;
         };
         let (parts, now) = (&self.parts, eider_base::clock::timestamp());
-        // The sessions that the resumption id names: this one, and earlier ones that its client failed to resume.
+        // The resumption id names this session first, and then earlier ones that its client failed to resume. While the `watch`
+        // lasts, possible resends are compared with the stored messages of these sessions, so that none is stored twice.
         let lineage = parts.resumables.read(id);
         let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
-        // A mirror's count lags by at most this many stanzas. If the session has handled that many, only its own latest messages
-        // can be resent, so older ones need no comparison.
+        // The mirror's count of handled stanzas lags by at most `uncounted`. If the session has handled that many, the client can
+        // resend only the latest messages of this session, so older messages and earlier sessions need no comparison.
         let uncounted = parts.config.borrow().limits.uncounted();
         if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
             watch.limit_to_latest(uncounted);
@@ -103,8 +117,9 @@ impl Session {
             .resend_missed(&self.handle, Missed { presence, events });
     }
 
-    /// The failover state to save with the session, if its previous home failed recently. It is kept for a while after the client
-    /// has resumed, because the client may not have resent everything yet.
+    /// The failover state to save with the session, if its previous home failed recently. It is still returned for a while after
+    /// the client has resumed, because the client may not have resent everything yet. A session that is restored with this state
+    /// starts duplicate detection again.
     pub(super) fn recent_failover(&self) -> Option<Orphaned> {
         let sm = self.sm.as_ref()?;
         let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
@@ -117,7 +132,7 @@ impl Session {
             .or(is_watched.then_some(Orphaned { sent, has_missed }))
     }
 
-    /// Waits for a pending confirmation from the mirror. Returns true if it has just arrived.
+    /// Waits for a pending confirmation from the mirror. Returns true if the wait has just ended, and false if none was pending.
     pub(super) fn poll_mirror(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
         let Some(mirrored) = self.mirrored.as_mut() else {
             return Poll::Ready(false);
@@ -168,7 +183,8 @@ impl Session {
             || mirrored.version != self.handle.version();
         // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
         let must_wait = has_output && successor == Heir::Prompt(successor_run);
-        // Output needs a confirmed mirror with the current count of handled stanzas, because it may contain an `<a/>`.
+        // The output may contain an `<a/>`, after which the client forgets the stanzas that it covers. The mirror therefore needs
+        // the current count of handled stanzas. An earlier update that was not waited for must also be confirmed now.
         let is_needed_for_write =
             has_output && ((must_wait && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
         let has_acknowledged = mirrored.acknowledged != sm.acknowledged;
@@ -234,7 +250,8 @@ impl Session {
                 saved::delivery(stanza)
             }
         });
-        // For each room whose record (*seat*) has changed, the position of the last message received from it.
+        // A *seat* is the session's record of a joined room, and its `heard` is the archive position of the last message received
+        // there. That changes with each message, so the changed positions are sent separately from the state.
         let mut heard = Vec::new();
         // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {
@@ -249,12 +266,16 @@ impl Session {
         if is_whole || version != mirrored.version {
             let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
             saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
+            // If the session is holding stanzas that a failover would lose, the mirror gets a *gap*: a mark that the session has
+            // missed something. It keeps the client from resuming from this mirror without noticing the loss.
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
             state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
             // The state includes these positions.
             heard.clear();
         }
+        // `paid` lists the archive positions that the account's clients have acknowledged: all up to `up_to`, and the ranges in
+        // `above`. The next home need not deliver those messages again.
         let sessions = &self.parts.sessions;
         let paid = sessions.with(handle.bare.as_str(), |entry| Some(entry?.ledger.paid()));
         let paid = paid.unwrap_or_default();
@@ -268,6 +289,7 @@ impl Session {
             is_inactive: mirrored.is_inactive,
             handled: sm.handled,
             acknowledged: sm.acknowledged,
+            // `debt` is the archive position of a stored message that the client has yet to acknowledge.
             sent: sent.map(|s| (s.stanza, s.debt, s.copy)).collect(),
             heard,
             paid: (paid.up_to, paid.above),

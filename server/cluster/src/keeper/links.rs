@@ -1,8 +1,17 @@
 //! Keeps a link to the running process (*run*) of every other cluster member, and reconnects it when its connection breaks. A
 //! link carries many byte streams, called *wires*.
 //!
-//! `links` holds the links that are connected now, `ever_linked` the live runs that have had one, and `unlinked` those that
-//! have none now.
+//! One task per run (`keep_linked`) does this until the Raft store reports that the run is gone. A `Carrier` owns the link, and
+//! moves its data over one connection (`Channel`) at a time. When the connection breaks, the task keeps the carrier and connects
+//! again, so that the wires can continue where they stopped. If that takes too long, the link is *given up*: its wires break, and
+//! the next connection starts a new link.
+//!
+//! The tasks maintain these fields of `KeeperElection`. `up` has the current run of each other member, and `links` the links that
+//! are connected now. `unlinked` has the live runs without a connected link, and the time since which they have had none.
+//! `ever_linked` has the live runs that have had a link, because only the loss of a link is evidence that a run has failed.
+//!
+//! `Home` is the set of callbacks into this member's own server. It accepts the wires that other runs open, and provides the
+//! runtime that serves clients. Carriers run on that runtime, so that passing data to a session wakes no other thread.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -105,6 +114,7 @@ impl KeeperElection {
         self.unlink(member, run);
         self.ever_linked.lock().remove(&run);
         self.unlinked.lock().remove(&run);
+        // Failure detection records here how long the run has been silent on the database.
         self.database_silence.lock().remove(&run);
     }
 
@@ -113,7 +123,9 @@ impl KeeperElection {
         let runtime = home.runtime();
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
         let mut previous: Option<Carrier> = None;
-        // `number` identifies this end of a link, if the connection starts a new one.
+        // A new link gets the current `number`, and a resumed link keeps its old one. In the handshake, the two ends compare
+        // their numbers to find out whether both have kept the same link. If not, the handshake returns the carrier of a new
+        // link.
         for number in 1.. {
             self.unlinked.lock().insert(run, (member, Instant::now()));
             let mut connecting = pin!(self.connect(member, run, &runtime));
@@ -138,10 +150,12 @@ impl KeeperElection {
             self.wake_rebalancer();
             let carrier = run_on(&runtime, carrier, channel).await;
             self.unlink(member, run);
+            // A link can be resumed only if this end has learned the other end's number.
             previous = Some(carrier).filter(Carrier::can_resume);
         }
     }
 
+    /// Opens a connection to exactly this run of the member, and retries until that succeeds.
     async fn connect(&self, member: MemberId, run: Incarnation, runtime: &Handle) -> Channel {
         loop {
             let deadline = Instant::now() + STORE_TIMEOUT;
@@ -159,7 +173,8 @@ impl KeeperElection {
         }
     }
 
-    /// Completes when wires should stop waiting for a new connection to this run.
+    /// Completes when wires should stop waiting for a new connection to this run. That is after the timeout, or earlier if the
+    /// run has lost its database connections too (`has_ended`), which shows that it can no longer serve.
     async fn wait_until_given_up(&self, run: Incarnation) {
         let ended = async {
             while !self.has_ended(run).await {
@@ -169,6 +184,7 @@ impl KeeperElection {
         let _ = timeout(RECONNECT_TIMEOUT, ended).await;
     }
 
+    /// Removes the run's link from `links`. If the member's next run has already replaced it there, that link stays.
     fn unlink(&self, member: MemberId, run: Incarnation) {
         self.links.send_if_modified(|links| {
             let is_same_run = links.get(&member).is_some_and(|link| link.peer == run);

@@ -1,5 +1,12 @@
 //! The entry points of the pubsub service. Passes IQs, messages and presence changes to the engine, and sends the resulting
 //! notifications. Section numbers refer to XEP-0060.
+//!
+//! The *engine* (`eider_pubsub`) implements the protocol for both this service and PEP. Each request reaches it as a `Call`,
+//! whose `Authority` holds the requester's rights and the host's limits.
+//!
+//! Notifications take one of two paths. The engine returns some as `notices`, which `send` delivers directly. Its second argument
+//! is `only_online`: if it is true, nothing is stored for offline recipients. The engine queues the others in the database, and a
+//! background task, the *notifier*, sends them to one *page* (batch) of subscribers at a time.
 
 use std::sync::{Arc, Weak};
 
@@ -67,7 +74,8 @@ pub struct Shared {
     pub(super) ban_lists: Arc<BanLists>,
     /// Wakes the notifier when notifications have been queued.
     pub(super) wake_notifier: Notify,
-    /// The cluster slot of each page of notifications that is being sent (see `homes.rs`).
+    /// The cluster slot of each page of notifications that is being sent. A node does not move to another member until its page
+    /// is finished (see `homes.rs`).
     pub(super) pages: Mutex<Vec<Slot>>,
     /// Cancelled at shutdown.
     pub(super) closing: CancellationToken,
@@ -78,7 +86,8 @@ pub struct Shared {
 #[derive(Clone)]
 pub struct PubsubServices(pub(super) Arc<Shared>);
 
-/// The configuration of a new node. A client that comes online must retrieve the items that it missed.
+/// The configuration of a new node. Its last item is sent only on subscription, so a client that comes online must retrieve the
+/// items that it missed.
 fn defaults() -> NodeConfig {
     NodeConfig {
         access_model: eider_pubsub::AccessModel::Open,
@@ -136,7 +145,7 @@ impl PubsubServices {
         }))
     }
 
-    /// The services' presence watcher. Like that of rooms, it holds only a weak reference.
+    /// The services' presence watcher. It holds only a weak reference, so that it does not keep the services alive.
     pub fn watcher(&self) -> Arc<dyn PresenceWatcher> {
         Arc::new(Watcher(Arc::downgrade(&self.0)))
     }
@@ -233,10 +242,12 @@ impl Shared {
             from,
             set,
             now: eider_base::clock::timestamp(),
+            // The engine calls this function to generate random ids for items, messages and unnamed nodes.
             token: &token,
         }
     }
 
+    /// Applies the form with which an owner approves or denies a subscription request, and sends the resulting notifications.
     async fn handle_approval(
         &self,
         from: &SessionHandle,
@@ -290,8 +301,8 @@ impl Shared {
         answer.map(Some).map_err(|problem| problem.to_error())
     }
 
-    /// Sends a client the last items of the nodes to which it or its account is subscribed. The permits, which are shared with
-    /// PEP, limit how many such reads run at once.
+    /// Sends a client the last items of the nodes to which it or its account is subscribed, if a node is configured for that. The
+    /// permits, which are shared with PEP, limit how many such reads run at once.
     async fn last_items(&self, session: &SessionHandle) -> Result<(), eider_pubsub::Problem> {
         let Some(service) = self.service_of(&session.bare) else {
             return Ok(());
@@ -338,6 +349,7 @@ fn info(request: &Request) -> Element {
     .to_element()
 }
 
+/// Sends the last items when a client comes online or has missed notifications, and follows changes of presence subscriptions.
 struct Watcher(Weak<Shared>);
 
 impl Watcher {

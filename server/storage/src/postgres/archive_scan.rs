@@ -1,4 +1,8 @@
 //! Calls the SQL function `archive_scan`, which reads an owner's rows in order and opens only the partitions that have them.
+//!
+//! An *owner* is an account or a room, and a row's *position* (`pos`) is its place in the owner's archive. The archive table is
+//! partitioned by month. The positions of two months can overlap, for example after the clock was set back, so the function may
+//! return too many rows, and out of order. Each statement therefore sorts and limits its result again.
 
 use sqlx::AssertSqlSafe;
 
@@ -7,7 +11,12 @@ use super::pool::{Lease, Statement};
 use crate::words::SearchTerms;
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position, RowFlags, Timestamp};
 
-/// SQL for the watermark encoded in the newest row of `o.owner`, or NULL.
+/// SQL for the watermark encoded in the newest row of `o.owner`, or NULL. The enclosing query must name its `archive_owner` table
+/// `o`.
+///
+/// The *watermark* is the position up to which the account's clients have acknowledged everything. The lowest three bits of
+/// `flags` are the row's flags. The bits above them hold the distance from the row's position back to the watermark, or 0 if that
+/// is unknown or too large. A new row thus records the watermark without another write.
 macro_rules! newest_row_watermark {
     () => {
         "(SELECT n.pos - nullif(n.flags >> 3, 0) FROM archive_newest(o.owner) n)"
@@ -27,7 +36,8 @@ pub(super) fn order(direction: Direction) -> &'static str {
 #[derive(Clone)]
 pub(super) struct Scan<'s> {
     pub owner: AccountId,
-    /// Only its peer and times apply. Its positions are in `low`, `high` and `only`, and its text is searched separately.
+    /// Only the filter's peer (`with`) and times apply. Its positions are copied to `low`, `high` and `only`, and its text is
+    /// searched separately.
     pub filter: &'s ArchiveFilter,
     pub low: i64,
     pub high: i64,
@@ -35,8 +45,10 @@ pub(super) struct Scan<'s> {
     pub limit: i64,
     /// The flags that a row must have.
     pub mask: i16,
+    /// If set, only the rows at these positions can match.
     pub only: Option<Vec<i64>>,
-    /// The words that a compact row must have.
+    /// The search terms that a row must have. Only *compact* rows can match: they hold their stanza and its words themselves,
+    /// while other rows refer to shared tables.
     pub terms: Option<&'s SearchTerms>,
 }
 
@@ -66,6 +78,8 @@ impl<'s> Scan<'s> {
     pub(super) fn statement(&self, select: &str) -> Statement<'static> {
         let is_backward = self.direction == Direction::Backward;
         let (mut only, mut low, mut high) = (self.only.clone(), self.low, self.high);
+        // The function needs the positions in the order of the scan. Narrowing the bounds to just outside them lets it skip the
+        // other months. An empty list makes `high` at most 0, so that nothing matches.
         if let Some(only) = &mut only {
             only.sort_unstable();
             only.dedup();

@@ -223,6 +223,7 @@ fn der(tag: u8, content: &[u8]) -> Vec<u8> {
     [&[tag, length], content].concat()
 }
 
+/// A certificate can name a domain in an SRVName (RFC 4985). Only the service `_xmpp-server` counts for federation.
 #[test]
 fn names_of_services_and_addresses() {
     let authority = Authority::new();
@@ -234,6 +235,9 @@ fn names_of_services_and_addresses() {
         ),
         ("_xmpp-server.example.net", name_mismatch("example.net")),
     ] {
+        // The extension subjectAltName (OID 2.5.29.17) is encoded by hand. It is a SEQUENCE (0x30) with one otherName (0xa0),
+        // which consists of the OID (tag 6) of SRVName, 1.3.6.1.5.5.7.8.7, and the name as an IA5String (0x16) inside another
+        // 0xa0.
         let kind = der(6, &[0x2b, 6, 1, 5, 5, 7, 8, 7]);
         let name_der = der(0xa0, &der(0x16, name.as_bytes()));
         let names = der(0x30, &der(0xa0, &[kind, name_der].concat()));
@@ -249,6 +253,7 @@ fn names_of_services_and_addresses() {
     }
 }
 
+/// Parameters with these DNS names, and with `address` as an XmppAddr (OID 1.3.6.1.5.5.7.8.5, RFC 6120 §13.7.1.4).
 fn with_address(names: &[&str], address: &str) -> CertificateParams {
     let mut params = params(names);
     let address = OtherNameValue::Utf8String(address.to_owned());
@@ -257,6 +262,8 @@ fn with_address(names: &[&str], address: &str) -> CertificateParams {
     params
 }
 
+/// A CA that is limited to `firm.example` must not vouch for another domain through an XmppAddr. rustls does not apply name
+/// constraints to such names, so Eider ignores them if the chain has any constraints.
 #[test]
 fn name_constraints_cannot_be_bypassed() {
     let authority = Authority::new();
@@ -298,6 +305,8 @@ fn server(hosts: &[&str]) -> (TlsContext, ServerAuthorities) {
     (context, trusted)
 }
 
+/// Both servers present the certificate for the right host, with STARTTLS and with direct TLS. `first.example` is listed first,
+/// so that always choosing the first host would fail.
 #[tokio::test]
 async fn each_shows_its_certificate() {
     let (theirs, trust_theirs) = server(&["first.example", "theirs.example"]);
@@ -343,9 +352,11 @@ async fn a_certificate_needs_its_key() {
     needs_its_key(&params(&["example.org"]), is_self_signed).await;
 }
 
-/// A certificate that rustls cannot parse gets through the handshake, for rules that waive verification, but proves nothing.
+/// A certificate that rustls cannot parse gets through the handshake, because federation rules may waive verification. The peer
+/// must still have its key, and validation rejects it afterwards.
 #[tokio::test]
 async fn an_odd_certificate_needs_its_key_too() {
+    // An unknown critical extension makes rustls reject the certificate. The OID is reserved for examples, and the value is NULL.
     let mut unknown = CustomExtension::from_oid_content(&[1, 3, 6, 1, 4, 1, 32473, 1], vec![5, 0]);
     unknown.set_criticality(true);
     let mut odd = params(&["example.org"]);
@@ -353,6 +364,8 @@ async fn an_odd_certificate_needs_its_key_too() {
     needs_its_key(&odd, |why| matches!(why, CertificateRejection::Bad(_))).await;
 }
 
+/// Has a peer present a self-signed certificate with the right key and with a wrong one, in both directions and both TLS
+/// versions. `is_expected` checks why validation rejects the certificate after a successful inbound handshake.
 async fn needs_its_key(params: &CertificateParams, is_expected: fn(&CertificateRejection) -> bool) {
     let (context, trusted) = server(&["localhost"]);
     let (own_key, other_key) = (

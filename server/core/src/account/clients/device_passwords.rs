@@ -1,6 +1,9 @@
 //! Adds device passwords to an account, and lists and revokes them along with its clients.
 //!
 //! A *device password* is a generated password for one app, which can be revoked without changing the account's own password.
+//!
+//! An account's device passwords are stored as one list in its `LoginRecord`. Users see each of them as an entry (`Client`) in
+//! the list of their clients, and revoke it by that entry's id.
 
 use eider_config::Config;
 use eider_config::sources::SourceKind;
@@ -17,6 +20,7 @@ pub const DEVICE_PASSWORDS_MAX: usize = 20;
 /// The maximum number of attempts to write the list when concurrent changes conflict.
 const ATTEMPTS: usize = 8;
 
+/// The id under which a device password appears in the list of clients.
 fn client_id(password: &DevicePassword) -> String {
     format!("password-{:016x}", password.id)
 }
@@ -80,17 +84,21 @@ impl Clients {
         let (sessions, storage) = (&self.0.sessions, &self.0.storage);
         let without = |all: &mut Vec<DevicePassword>| all.retain(|one| one.id != id);
         let removed = change_passwords(&*self.0.storage, login.id, without).await;
-        // Close the sessions even if the write returned an error, because it may still have deleted the password.
+        // Close the sessions even if the write returned an error, because it may still have deleted the password. A login in
+        // progress has no session to close yet; noting a revocation makes it check the account again when it binds a resource.
         sessions.revocations.note();
         let mut handles = sessions.of(account.as_str());
         handles.retain(|handle| uses(handle, id));
         changes::end(&handles, Kick::ClientRevoked).await;
         removed?;
+        // Push registrations are removed in two ways: first those that were made with this password, and then those of each
+        // resource that belonged to a closed session or to a client whose tokens are deleted.
         self.0.push().remove_password(account, id).await?;
         let resources = handles.iter().filter_map(|handle| handle.full.resource());
         let mut resources: Vec<String> = resources.map(str::to_owned).collect();
         for record in storage.client_list(login.id).await? {
-            // The fingerprint identifies the password under which a client got its tokens. For a device password, it is the id.
+            // The fingerprint identifies the password under which a client got its login tokens. For a device password, it is the
+            // id. Removing the client deletes its tokens, and returns its resource.
             if record.keys_fingerprint == id {
                 resources.extend(storage.client_remove(login.id, &record.id).await?);
             }
@@ -118,7 +126,8 @@ pub async fn forget_device_passwords(
     Ok(())
 }
 
-/// Changes the list atomically. Returns whether it differs now.
+/// Changes the list atomically, and returns whether it differs now. The write succeeds only if the stored list is still the one
+/// that was read. Otherwise `change` is applied again, to the newer list.
 async fn change_passwords(
     storage: &dyn Storage,
     account: AccountId,
