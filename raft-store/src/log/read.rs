@@ -1,6 +1,12 @@
-//! Reads log entries from the in-memory cache, or from disk, starting at the nearest position in the sparse index (a mark).
+//! Reads log entries from memory or from disk.
 //!
-//! The cache is called the *tail*. On disk, entries are stored in checksummed blocks (*frames*) in the log's files (*segments*).
+//! The newest entries are cached in memory, in the *tail*. On disk, entries are stored in checksummed blocks (*frames*) in the
+//! log's files (*segments*). A sparse index of *marks* gives the segment and the file offset of some entries. A read from disk
+//! starts at the last mark at or before the wanted entry, and scans the frames from there.
+//!
+//! A read proceeds in steps, from one mark to the next and finally into the tail. The log's state is unlocked during disk I/O, so
+//! the log can change between two steps. `State::truncations` counts how often the log has been truncated or reset. If that count
+//! changes, the same indexes may now belong to other entries, so the read returns only those that it has so far.
 
 use super::frame::{self, HEAD_BYTES, Record};
 use super::segment::ReadableSegment;
@@ -24,7 +30,9 @@ enum Location {
     },
 }
 
-/// Locates the entries from `range.start` on. With `is_continuation`, the first must have exactly that index.
+/// Locates the first part of `range` that can be read in one step, skipping indexes that are no longer in the log.
+/// `is_continuation` means that the caller already has the preceding entries. Nothing may be skipped then, because the result
+/// would have a hole. `limit_bytes` limits only the entries that are copied from the tail.
 fn locate(state: &State, range: Range<u64>, is_continuation: bool, limit_bytes: usize) -> Location {
     if is_continuation && range.start < state.first_index() {
         return Location::Nowhere;
@@ -43,6 +51,7 @@ fn locate(state: &State, range: Range<u64>, is_continuation: bool, limit_bytes: 
             .for_each(drop);
         return Location::Cached(out.entries);
     }
+    // `next` is the index at the following mark, or `u64::MAX` if there is none. This step must stop before that entry.
     let Some((mark, next)) = state.marks.find(start) else {
         return Location::Nowhere;
     };
@@ -103,8 +112,10 @@ pub fn in_memory(
     }
 }
 
-/// Reads entries, stopping if the truncation count changes or differs from `truncations`, so that all returned entries were in the
-/// log at the same time.
+/// Reads consecutive entries of `range`, with bodies of up to `limit_bytes` in total. The first entry may exceed that limit.
+///
+/// The read stops early if the log's truncation count differs from `truncations`, or, if that is `None`, from the count at the
+/// start of the read. All returned entries were therefore in the log at the same time.
 pub fn read(
     shared: &Shared,
     range: Range<u64>,
@@ -159,10 +170,12 @@ fn scan(
     let nonce = &segment.header.nonce;
     while next < range.end {
         let have = &buffer[(offset - buffer_at) as usize..];
+        // A frame's head declares its size. If the buffer has no valid head at `offset`, at least a head is needed.
         let wanted = frame::claimed_bytes(have, nonce).unwrap_or(HEAD_BYTES);
         if have.len() < wanted {
             (buffer, buffer_at) = (fill(segment, offset, wanted)?, offset);
-            // The frame's size may be known only now that its head has been read.
+            // The frame's size may be known only now that its head has been read. If the head is invalid, the rest of the segment
+            // is read, and `decode` then rejects the frame.
             let claimed = frame::claimed_bytes(&buffer, nonce).unwrap_or(usize::MAX);
             if claimed > buffer.len() {
                 buffer = fill(segment, offset, claimed)?;

@@ -4,8 +4,13 @@
 //! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
 //! one.
 //!
-//! The row's founder becomes `NOBODY` when founding is complete. The leader checks the row once a minute, hence the waits of
-//! 61 seconds. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds.
+//! The row has the cluster's UUID and the id of its *founder*, the only member that may found a cluster with that UUID. When
+//! founding is complete, the leader replaces the founder with `NOBODY`. The leader checks the row once a minute, hence the waits
+//! of 61 seconds.
+//!
+//! `Record` simulates the row. After `lose_replies(n)`, the next `n` writes take effect but report an error. After
+//! `serve_stale_reads(n)`, the next `n` reads return the previous version of the row. The numbers passed to `disk` and, as the
+//! last argument, to `Member`'s constructors are random seeds.
 
 use std::time::Duration;
 
@@ -20,6 +25,7 @@ use super::record::Record;
 
 const OTHER: ClusterId = ClusterId([7; 16]);
 
+/// The row of a cluster whose founding is complete.
 fn row(uuid: ClusterId) -> Option<Founding> {
     let founder = NOBODY;
     Some(Founding { uuid, founder })
@@ -116,6 +122,7 @@ async fn a_row_that_is_missing_is_put_again_within_a_minute() {
     }
 }
 
+/// The *alarm* is the report that the row names another cluster: `other` is set, and `ready` fails with `OtherCluster`.
 #[tokio::test(start_paused = true)]
 async fn another_uuid_in_the_record_is_an_alarm_and_never_a_change() {
     let (disk, record) = (disk(1), Record::default());
@@ -156,6 +163,7 @@ async fn another_uuid_in_the_record_is_an_alarm_and_never_a_change() {
 #[tokio::test(start_paused = true)]
 async fn one_old_reading_is_no_alarm() {
     let (disk, record) = (disk(1), Record::default());
+    // The row is set twice here and below, so that its previous version, which a stale read returns, names another cluster.
     record.set(row(OTHER));
     record.set(None);
     let member = Member::ready(&disk, &record, "member", 1).await;
@@ -223,6 +231,8 @@ async fn the_disk_of_a_lone_founder_is_lost() {
     assert!(refused.is_err(), "it has a log: {refused:?}");
 }
 
+/// A founder's disk is restored from a backup that was taken before its first log entry. It must not found a second cluster with
+/// the same UUID. It cannot, because the row no longer names it as the founder.
 #[tokio::test(start_paused = true)]
 async fn a_founder_set_back_to_an_empty_log_founds_nothing_again() {
     let (disk, record) = (disk(1), Record::default());
@@ -239,6 +249,7 @@ async fn a_founder_set_back_to_an_empty_log_founds_nothing_again() {
         .await
         .expect("it founds");
     let founded = record.row().expect("a row");
+    // `MemberId(0)` is `NOBODY`. The row still names the founder, until the leader's next check replaces it.
     assert_ne!(founded.founder, MemberId(0));
     sleep(Duration::from_secs(61)).await;
     member.kill();

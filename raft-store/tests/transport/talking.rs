@@ -1,5 +1,9 @@
-//! Tests TLS streams between members. A member's `port` is its TLS transport. `Cluster::found` creates a cluster with
-//! one member, its founder, and `exchange_with` opens a stream, checks it in both directions and returns both ends.
+//! Tests TLS streams between members. A member's `port` is its TLS transport, and its `date` is a wall clock that a test can
+//! advance. `Cluster::found` creates a cluster with one member, its founder, and `exchange_with` opens a stream, checks it in
+//! both directions and returns both ends.
+//!
+//! Each cluster has its own CA. A member gets its certificate from that CA by proving that it knows the cluster's join secret.
+//! The certificate is stored on the member's disk, and identifies the member whatever its address is.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -76,9 +80,11 @@ async fn members_of_two_clusters_do_not_talk() {
     let member = one.member("member").await;
     member.assert_refused_by(&other.founder).await;
     other.founder.assert_refused_by(&member).await;
+    // `foreign` counts the certificates that the member's own cluster has not issued.
     assert!(member.port.counters().foreign > 0);
     assert!(other.founder.port.counters().foreign > 0);
-    // Even with the other cluster's secret, a member does not switch to its CA.
+    // Even with the other cluster's join secret, a member does not switch to that cluster's CA. A certificate is valid for 90
+    // days and tolerated for 30 more, so after 200 days the member needs a new one, and would use the secret to get it.
     let secrets = [other.secret.clone()];
     let disk = Arc::new(member.disk.copy());
     let date = Date::new(TODAY);

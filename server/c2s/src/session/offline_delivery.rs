@@ -1,9 +1,18 @@
 //! Delivers offline messages before any live ones. This *catch-up* reads them from storage in pages, as fast as the client takes
-//! them. A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. The account's *ledger* tracks in
-//! memory which sessions *hold* each debt, that is, have the message in their queues.
+//! them.
 //!
-//! Live stanzas wait in `behind_catch_up` meanwhile. A message that a session has no room for is *left* in storage, and a
-//! `Queued::Owed` marks its place in the queue.
+//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* it. A debt is identified by
+//! its position in the account's archive. The account's sessions share a *ledger*, which tracks in memory which sessions *hold*
+//! each debt, that is, have the message in their queues. A catch-up *claims* each message in the ledger before it sends it. The
+//! claim fails if the debt is paid or a connected session holds it, so the message is not delivered again.
+//!
+//! Live stanzas that must not overtake the owed messages wait in `behind_catch_up`. They are merged with the pages by position,
+//! and the remaining ones are sent when the catch-up ends.
+//!
+//! A catch-up also delivers the live messages for which the session's mailbox had no room. Such a message is *left* in storage,
+//! and a `Queued::Owed` marks its place among the live stanzas. To keep the order, the mailbox then leaves later messages in
+//! storage too. The session calls `begin_owed_read` before it reads each page, and `finish_owed_read` after the last one. If no
+//! message was left between those two calls, the mailbox queues messages normally again. Otherwise the session reads on.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -23,8 +32,9 @@ use crate::catch_up::{CatchUp, Owed, Page};
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 impl Session {
-    /// Starts a catch-up if the resource has just become available with a non-negative priority. Also starts or stops the events of
-    /// its subscribed rooms. Called after each of the client's presences, and before each message to it.
+    /// Starts a catch-up if the resource has just become available with a non-negative priority. Also starts or stops the
+    /// delivery of events from the rooms to which the account is subscribed. Called after each of the client's presences, and
+    /// before each message to it.
     pub(super) fn after_presence(&mut self) {
         if self.handle.takes_messages() {
             if !self.was_taking_messages {
@@ -56,7 +66,8 @@ impl Session {
         self.catch_up.is_some()
     }
 
-    /// Reads owed messages again, because a running catch-up may have missed some, such as those of an ended session.
+    /// Starts a catch-up, or makes the running one start over when it ends. That one may already have passed messages that must
+    /// now be delivered, such as those that an ended session held.
     pub(super) fn restart_catch_up(&mut self) {
         match self.catch_up.as_mut() {
             Some(catch_up) => catch_up.must_restart = true,
@@ -70,7 +81,9 @@ impl Session {
         if self.stream.is_some() || self.catch_up.as_deref().is_none_or(CatchUp::has_begun) {
             return self.behind_catch_up.push_back(Queued::Stanza(delivery));
         }
-        // A disconnected session reads no owed messages, perhaps for a long time, and this queue is not mirrored.
+        // The session is disconnected, and its catch-up has not begun. It reads nothing until its client returns, which can take
+        // long. Meanwhile `behind_catch_up` is not copied to the cluster member that would take the session over after a failure
+        // (its mirror). So the stanza is kept out of that queue if possible.
         let read_ledger = |entry: Option<&mut Entry>| {
             let ledger = &entry?.ledger;
             Some((
@@ -85,10 +98,12 @@ impl Session {
         let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
         // The pair is (whether messages were left in storage for this session, whether some debt may have no holder).
         match (ledger_state, delivery.debt) {
+            // Earlier messages already wait in storage for this session, so this one can be read from there after them.
             (Some((true, _)), Some(debt)) if self.leave_in_storage(&delivery) => {
                 self.on_left_in_storage(debt)
             }
-            // Another session of the account has read all owed messages.
+            // Every owed message already has a holder, and none was left for this session. The catch-up is therefore cancelled,
+            // and nothing has to wait for it.
             (Some((false, false)), _) if !self.behind_catch_up.iter().any(is_left) => {
                 (self.catch_up, self.catch_up_retry_at) = (None, None);
                 self.send_all_behind_catch_up();
@@ -105,15 +120,18 @@ impl Session {
         }
     }
 
-    /// Leaves a message in storage, to be read in order later. Returns false if a catch-up would not find it there.
+    /// Records in the ledger that this session will read a message from storage later, so that it stays owed until then. Returns
+    /// false if the stanza is not an unpaid message that was sent directly to the account, or if too many are left already.
     pub(super) fn leave_in_storage(&self, delivery: &Delivery) -> bool {
         let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
         let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
-    /// Records since and until when the session waits for its client; both are 0 when it is connected. Then tells a connected
-    /// session of the account to read the messages that only disconnected sessions hold. That happens under the account's lock,
+    /// Records since and until when the session waits for its client, in seconds; both are 0 when it is connected.
+    ///
+    /// That can change who should deliver the owed messages. If some may be held by no connected session, the account's *reader*,
+    /// its connected and available session with the highest priority, is told to catch up. That happens under the account's lock,
     /// so that later messages cannot overtake them.
     pub(super) fn set_waiting(&self, since: u64, until: u64) {
         let about = &self.handle.about;
@@ -170,7 +188,8 @@ impl Session {
                 return Progress::None;
             };
             catch_up.reading = None;
-            // Keep the page for the next round, so that stanzas queued before its last commit are taken first.
+            // The page is delivered in the next round of the session's loop, which polls the mailbox first. Live stanzas that
+            // were queued before the page's newest message was committed are then handled before the page.
             catch_up.page = Some(page);
             return Progress::Some;
         }
@@ -200,7 +219,7 @@ impl Session {
     fn on_page(&mut self, page: Page) -> Progress {
         match page {
             Ok(page) => {
-                // The cursor also passes messages that the account sent, so that they are not examined again.
+                // `up_to` can lie beyond the last owed message, so that other rows, such as sent messages, are not read again.
                 if let Some(catch_up) = self.catch_up.as_mut() {
                     catch_up.cursor = page.up_to;
                 }
@@ -221,6 +240,8 @@ impl Session {
 
     /// Delivers a page of owed messages, except those that are paid, held by a connected session, expired (XEP-0079) or denied by
     /// a privacy list. Copies of room messages that have since been retracted or deleted (*withdrawn*) are skipped too.
+    ///
+    /// A session's *active* privacy list (XEP-0016) applies only to that session, and replaces the account's *default* list.
     fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
         let (has_active_list, mut has_denied) = (self.handle.active_list().is_some(), false);
         let claimed: Vec<Owed> = self
@@ -230,7 +251,7 @@ impl Session {
                 let Some(entry) = entry else {
                     return Vec::new();
                 };
-                // A message that the session's active list denies stays owed to the account.
+                // A message that the active list denies is recorded as a debt without holders, so another session can get it.
                 let is_denied = |message: &mut Owed| {
                     has_active_list && self.handle.denies_message(&message.stanza)
                 };
@@ -253,7 +274,8 @@ impl Session {
         // Withdrawn and expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.drain_mailbox();
-        // The messages that the client has already been sent as results of its archive queries.
+        // The client has already been sent these messages as results of its archive queries, so they are not sent again. Its
+        // acknowledgement of those results pays them.
         let fetched = self.fetched();
         for owed in claimed {
             self.send_waiting_before(owed.position);
@@ -280,8 +302,9 @@ impl Session {
         }
     }
 
-    /// Sends the live stanzas that arrived before the message at `position`, or before it was left in storage. A page can contain
-    /// messages that were committed after them.
+    /// Sends the waiting live stanzas that are known to precede the owed message at `position`. A page can contain messages that
+    /// were committed after those stanzas arrived. The queue is sent up to its last entry that is either a message with a lower
+    /// position, or a marker for messages that were left in storage at or before `position`.
     fn send_waiting_before(&mut self, position: i64) {
         let is_before = |queued: &Queued| match queued {
             Queued::Owed(left) => *left <= position,
@@ -310,6 +333,9 @@ impl Session {
             return;
         };
         self.catch_up_retry_at = None;
+        // `caught_up` tells the ledger that it now knows every debt. It returns false if the ledger overflowed during this
+        // catch-up and forgot some. If all offline messages are already acknowledged, `take_paid_backlog` returns the paid
+        // positions, which `write_paid` stores.
         let record_progress = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger)
         {
             Some(ledger) => {
@@ -328,7 +354,9 @@ impl Session {
         }
         self.send_all_behind_catch_up();
         self.request_acknowledgement();
-        // A full ledger forgets debts, which must then be read again. That can go on for long, so live stanzas do not wait.
+        // The debts that the ledger forgot must be read again. That can take many passes, so the live stanzas were sent first. If
+        // the active privacy list denied messages, there is no further pass: they stay owed, and could overflow the ledger each
+        // time.
         if !is_complete && !catch_up.has_denied {
             self.start_catch_up();
         }

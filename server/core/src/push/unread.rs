@@ -1,11 +1,18 @@
-//! Makes a notification agree with the conversation list just before it is sent: a chat that has been read causes none, any other
-//! shows its newest unread message, and the badge is the list's total.
+//! Brings a push notification up to date just before it is sent, and adds the *badge*: the unread count on the app's icon.
 //!
-//! The list is read only for an event that may be out of date, or if `tallies.rs` does not know the total.
+//! The account's *conversation list* is computed from the archive, and tells what is unread in each chat. A notification must
+//! agree with it: a chat that has been read causes none, any other shows its newest unread message, and the badge is the list's
+//! total. Reading the list needs the database, so it is read only for an event that may be out of date, or if the total is not
+//! cached.
 //!
-//! The *badge* is the unread count on the app's icon. `self.tallies` caches each account's current total (its *tally*), whereas
-//! `self.badges` has the number that each device was last sent. A `Summary` describes an event, such as a message or a call, and
-//! a `Wake` adds the devices that want it.
+//! A `Summary` describes an event, and a `Wake` adds the devices that want it. An event is either visible, such as a message or a
+//! call, or silent. `Silent::Clear` lets the app remove a chat's notification after a read marker or a retraction, and
+//! `Summary::clears` tests for it. `Silent::Badge` means that the total may have changed. `Silent::Resume` asks the app to
+//! connect. Only *direct* devices, whose notifications do not go through an app server, can get a badge.
+//!
+//! `count_event` runs when an event is queued, and `up_to_date` before it is sent to a device. They use three caches:
+//! `self.tallies` has each account's current total (its *tally*), `self.badges` the number that each device was last sent, and
+//! `self.shown` the notification that each device may still show for a chat.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,8 +42,8 @@ use crate::peers::FeatureLevel;
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Push {
-    /// Selects the devices whose badge a room's message changes, for a user whom the message does not notify. `None` if it does
-    /// not count, for example because the room is muted or left.
+    /// Returns a badge event for a room's message that does not notify this user, but still raises the unread count. `None` if no
+    /// device gets badges, or if the message does not count, for example because the room is muted or left.
     pub fn badge_for_room(
         &self,
         account: &CachedAccount,
@@ -79,11 +86,14 @@ impl Push {
         service.is_some_and(|service| service.includes(PushDetail::Badge))
     }
 
-    /// Applies an event that has arrived at the account's home to its total.
+    /// Updates an account's cached total for an event that has arrived at its home, the cluster member that serves the account.
+    /// Queues a separate badge event if this event will not carry the new total itself.
     pub(super) fn count_event(self: &Arc<Self>, wake: &Wake) {
         let summary = &*wake.summary;
         let row = summary.message.archived;
-        // An archived message can be counted. Without an archive row, the effect on the total is unknown.
+        // A message with an archive row is added to the total. A badge event or a visible event without a row has an unknown
+        // effect, so the total is discarded. For the badge event, `of` even creates a missing tally: the change may not be
+        // committed yet, and the tally then refuses the counts of a list that is read too early.
         match (row, summary.silent) {
             (Some(row), _) if row.is_message => {
                 if let Some(tally) = self.tallies.existing(wake.id) {
@@ -99,7 +109,9 @@ impl Push {
             _ => {}
         }
         // Calls and requests to connect (`Resume`) are sent without waiting for the badge, so they need a separate event for it.
-        // A retraction, the only clearing event with an archive row, can lower the total.
+        // That event gets their archive row, so that it does not discard the total; the tally counts a row only once. A
+        // retraction, the only clearing event with an archive row, can lower the total. `note_changed` then queues a badge event,
+        // and marks the chat's queued events as possibly stale.
         let is_urgent = summary.kind == Visible::Call || summary.silent == Some(Silent::Resume);
         if row.is_some_and(|row| summary.clears() || (row.is_message && is_urgent))
             && let Some(account) = self.cached_with_push(wake.account.as_str())
@@ -113,7 +125,8 @@ impl Push {
         }
     }
 
-    /// Whether this member sees all the events that change an account's total.
+    /// Whether this member sees all the events that change an account's total. It must be the account's home, and no member may
+    /// run version 0.2, which sends no badge events.
     fn sees_events(&self, account: &CachedAccount) -> bool {
         let peers = &self.sessions.peers;
         peers.all_support(FeatureLevel::V0_3) && peers.serves(self.slot(account.bare()))
@@ -135,6 +148,7 @@ impl Push {
         }
     }
 
+    /// Reads an account's conversation list, and caches its counts in the tally. `None` if it cannot be read completely in time.
     async fn read_list(&self, account: &Arc<CachedAccount>) -> Option<Vec<Conversation>> {
         let reading = async {
             let _permit = self.list_permits.acquire().await;
@@ -154,7 +168,8 @@ impl Push {
         timeout(READ_TIMEOUT, reading).await.ok().flatten()
     }
 
-    /// The summary to send for an event now, or `None` if it has become needless.
+    /// The summary to send to a device now for a queued event, with the badge if the device gets one. `None` if the event has
+    /// become needless: for example, its chat has been muted or read, or the device already has this badge.
     pub(super) async fn up_to_date(
         &self,
         account: &Arc<CachedAccount>,
@@ -168,14 +183,15 @@ impl Push {
             return None;
         }
         let key = (account.id, device.id);
-        // A room can have thousands of devices, so its corrections must not cost a list for each. `shown` decides instead: a
-        // device that is known not to show the corrected message is skipped.
+        // A correction in a room can go to thousands of devices, and reading a list for each would cost too much. `shown` decides
+        // instead: a device is skipped if it is known not to show the message that is being corrected.
         let is_room_edit = summary.message.is_edit && summary.is_group;
         if is_room_edit && self.shown.lacks_original(key, &summary) {
             return None;
         }
-        // The list shows what is still unread after a read marker, a retraction or a correction, and whether a message that has
-        // waited is still unread.
+        // The list is needed in two cases. After a read marker, a retraction or a correction, a direct device must show what is
+        // still unread. And a message that may have been read or retracted while it was queued must be checked before it alerts
+        // the user.
         let is_update = summary.clears() || (summary.message.is_edit && !is_room_edit);
         let needs_list =
             (is_update && device.direct.is_some()) || (is_alert && pending.may_be_stale);
@@ -186,7 +202,7 @@ impl Push {
                 .await?;
             badge = Some(conversations::total(&list));
         }
-        // A call must not wait for the count.
+        // A ringing call or a request to connect must not wait for the count, so it is sent without a badge.
         let is_urgent =
             summary.is_ringing(clock::timestamp()) || summary.silent == Some(Silent::Resume);
         if is_urgent || !self.has_badge(account, device) {
@@ -212,7 +228,10 @@ impl Push {
         list: &[Conversation],
     ) -> Option<Arc<Summary>> {
         let chat = summary.sender.bare_str();
-        // Find the chat's entry in the list. An event that version 0.2 stored names no archive row, so its time is compared.
+        // Find the chat's entry in the list. An entry's `owner` tells which archive it was computed from: the account's or a
+        // room's. A clearing event needs only the same address. Any other event must also be in that archive. An event that
+        // version 0.2 stored names no archive row, so it is taken to be there if the entry's latest message is not older than the
+        // event.
         let row = summary.message.archived;
         let has_event = |entry: &&Conversation| {
             let is_room = entry.owner != account.id;
@@ -220,31 +239,36 @@ impl Push {
             entry.with == chat && (summary.clears() || (is_archived && is_room == summary.is_group))
         };
         let Some(conversation) = list.iter().find(has_event) else {
-            // A chat with an archived message is missing only if that has been retracted. Other events are not in the list at all.
+            // A one-to-one chat with an archived message is missing from the list only if that message has been retracted, so
+            // nothing is sent. For other events, such as those from rooms, a missing entry proves nothing, so they are sent.
             let is_retracted = row.is_some_and(|row| row.is_message)
                 && !summary.is_group
                 && !is_local_room(&self.config.borrow(), chat, account.bare().as_str());
             return (!is_retracted).then_some(summary);
         };
+        // If the chat has nothing unread, only an event that removes its notification is still useful.
         let Some(position) = conversation.newest_unread else {
             return summary.clears().then_some(summary);
         };
         if summary.clears() && !summary.message.is_retraction {
-            // Only a part has been read, so the notification stays.
+            // The read marker covers only a part of the chat, so the notification stays. It was recorded as cleared when this
+            // event was queued, which is undone here.
             self.shown
                 .set_cleared((account.id, device.id), &summary.sender, false);
             return None;
         }
+        // This device's notifications only make the app connect, so it does not matter which message they are about.
         if !device.names_chat() {
             return Some(summary);
         }
+        // Show the chat's newest unread message instead. If it cannot be read, or would not notify this device, send the event.
         let reading = self.unread_event(account, conversation, position, &summary);
         let wake = timeout(READ_TIMEOUT, reading).await.ok().flatten();
         let wake = wake.filter(|wake| wake.devices.contains(&device.id));
         let Some(mut newest) = wake.map(|wake| wake.summary) else {
             return Some(summary);
         };
-        // It makes no sound if the device has been notified of it before.
+        // After a correction or a retraction, the message only replaces an earlier notification. `is_edit` makes it soundless.
         Arc::make_mut(&mut newest).message.is_edit = summary.message.is_edit || summary.clears();
         Some(newest)
     }
@@ -261,7 +285,7 @@ impl Push {
         let row = reading.await.ok()??;
         let stanza = Stanza::parse_stored(row.bytes).ok()?;
         let is_room = conversation.owner != account.id;
-        // Only the room can apply the account's rules to the real sender.
+        // The sender may be blocked. The stanza names only a nickname, so only the room can apply the account's block rules.
         if is_room && account.blocks_anybody() {
             return None;
         }
@@ -278,8 +302,12 @@ impl Push {
     }
 }
 
-/// The account that wrote an archived room message (`peer`), if it may be revealed. The room must have named the author of
-/// `event`. The writer must also be that person under the same nickname, or somebody whose nickname is her user name.
+/// The account that wrote an archived room message, if a notification may reveal it. `peer` is that account's address, from the
+/// archive row.
+///
+/// A room can keep its occupants' addresses secret, and only the room knows whom it may name. So `event`, which came from the
+/// room, must name its own author. The archived message must then be from the same account under the same nickname, or from an
+/// occupant whose nickname is the account's user name.
 fn public_author(event: &Summary, message: &Stanza, peer: &str) -> Option<BareJid> {
     let named = event.message.author.as_ref()?;
     let author = BareJid::parse(peer).ok()?;

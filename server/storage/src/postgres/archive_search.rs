@@ -1,7 +1,16 @@
-//! XEP-0431: full-text search on PostgreSQL. Rows that refer to a shared message are found through `message_text`. Compact rows,
-//! which contain their own stanza, are found through `archive_words`. Each of its rows is a *block*: the word hashes of one
-//! owner's rows above `after_pos` and up to `last_pos`. Its hashes are empty if those rows have no words, and null if they are
-//! unknown. An *owner* is an account or a room.
+//! XEP-0431: full-text search on PostgreSQL.
+//!
+//! An archive belongs to an *owner*, an account or a room, and its rows are numbered by *position*. It can mix two formats of
+//! rows, so a search looks in both and merges the positions. A *shared* row refers to a stanza in the table `message`, whose
+//! words PostgreSQL indexes in `message_text`. A *compact* row contains its own stanza and words.
+//!
+//! Compact rows are found through `archive_words`. Each of its rows is a *block*: the 16-bit word hashes of one owner's rows
+//! above `after_pos` and up to `last_pos`. Its hashes are empty if those rows have no words, and null if they are unknown. Hashes
+//! can collide, so a block yields only *candidates*, whose words are then checked. Blocks are written in the background, so all
+//! rows above the last block are candidates too, as are those of a block with unknown hashes.
+//!
+//! A `Scan` has the query's owner, filter, direction and limit. Its `low` and `high` are exclusive bounds for the positions. Its
+//! `only`, if set, lists the positions that may be returned.
 
 use sqlx::AssertSqlSafe;
 
@@ -14,7 +23,7 @@ use crate::codec::{corrupt, owner_word};
 use crate::words::{MARKED, SearchTerms};
 use crate::{AccountId, Direction, Error};
 
-/// The number of blocks that the first statement returns. For a common word, they fill the page.
+/// The number of blocks that the first statement returns. It is small, because for a common word these already fill the page.
 const FIRST_STEP_BLOCKS: i64 = 2;
 /// The same for later statements.
 const STEP_BLOCKS: i64 = 32;
@@ -45,13 +54,15 @@ impl Scan<'_> {
         Ok(found)
     }
 
+    /// The positions of the first shared rows between the exclusive bounds that match any of the alternatives.
     async fn in_messages(
         &self,
         lease: &mut Lease,
         alternatives: &[SearchTerms],
         (low, high): (i64, i64),
     ) -> Result<Vec<i64>, Error> {
-        // Most archives have no shared messages, and the statement below may read all of their rows.
+        // The search below may read every row of the archive, and most archives have no shared rows. So the index is first asked
+        // whether any of the owner's shared messages has the words.
         let indexed = |terms: &SearchTerms| format!("({})", tsquery(self.owner, &terms.words));
         let any: Vec<String> = alternatives.iter().map(indexed).collect();
         let probe = sqlx::query("SELECT message_text_has($1::tsquery)").bind(any.join(" | "));
@@ -93,11 +104,12 @@ impl Scan<'_> {
             .map(|word| word_index::hash(word))
             .collect();
         let (mut found, mut ranges) = (Vec::new(), Vec::new());
+        // The rows above the last block are the newest, so a backward search checks them first and a forward search last.
         let unindexed = [(indexed_up_to + 1, i64::MAX)];
         if self.direction == Direction::Backward {
             self.in_ranges(lease, terms, &unindexed, &mut found).await?;
         }
-        // Blocks that are written from now on are above `indexed_up_to`.
+        // Blocks that are written from now on cover only rows in `unindexed`, so the bounds exclude them.
         let mut remaining_bounds = Some((i64::MIN, indexed_up_to.min(self.high)));
         let mut block_limit = FIRST_STEP_BLOCKS;
         while let Some(bounds) = remaining_bounds.filter(|_| found.len() < self.limit as usize) {
@@ -114,9 +126,12 @@ impl Scan<'_> {
         Ok(found)
     }
 
-    /// Reads the next `limit` blocks whose `after_pos` is between the exclusive bounds, and adds the ranges of positions that may
-    /// match. Returns the bounds of the remaining blocks. The query only skips blocks that lack one of the first two hashes, and
-    /// `word_index::candidates` checks all of them for each row.
+    /// Reads the next `limit` blocks whose `after_pos` is between the exclusive bounds, and adds their candidates to `ranges` in
+    /// the search's direction. Returns the bounds for the next call, or `None` if there are no more blocks.
+    ///
+    /// The query is only a rough filter: it skips blocks that lack one of the first two hashes. `word_index::candidates` then
+    /// finds the rows that have all hashes. If the block's hashes are unknown, or the search has only substrings and thus no
+    /// hashes, the whole block is one range.
     async fn read_blocks(
         &self,
         lease: &mut Lease,
@@ -172,7 +187,7 @@ impl Scan<'_> {
         ranges: &[(i64, i64)],
         found: &mut Vec<i64>,
     ) -> Result<(), Error> {
-        // Consecutive single positions share a statement.
+        // Each group takes one statement. It is either one longer range, or consecutive ranges of a single position each.
         let groups: Vec<&[(i64, i64)]> = ranges.chunk_by(|a, b| a.0 == a.1 && b.0 == b.1).collect();
         for group in groups {
             let mut scan = self.clone();
@@ -180,12 +195,14 @@ impl Scan<'_> {
             let (first, last) = (group[0], group[group.len() - 1]);
             scan.low = scan.low.max(first.0.min(last.0) - 1);
             scan.high = scan.high.min(first.1.max(last.1).saturating_add(1));
-            // Blocks may overlap.
+            // Blocks may overlap, so continue beyond the last match in order not to find a row twice.
             match (found.last(), self.direction) {
                 (Some(pos), Direction::Forward) => scan.low = scan.low.max(*pos),
                 (Some(pos), Direction::Backward) => scan.high = scan.high.min(*pos),
                 (None, _) => {}
             }
+            // Read only the group's positions, not the rows between them. If the query itself lists positions, that list must
+            // stay. The words of every row are checked in either case.
             if group.len() > 1 && scan.only.is_none() {
                 scan.only = Some(group.iter().map(|range| range.0).collect());
             }

@@ -1,8 +1,12 @@
 //! Push registrations and markers on either engine.
 //!
+//! A *registration* belongs to an account and a device, which is identified by a number. The last argument of `push_register`
+//! limits the account's devices. Beyond it, those with the most refusals are dropped first, then the oldest.
+//! `push_accounts(after, limit)` lists the accounts that have registrations, and `push_owners(host, device, limit)` those of a
+//! host that have registered this device.
+//!
 //! A *marker* (`PushDue`) records that a notification may still have to be sent to a device, so that a crash does not lose it.
-//! The last argument of `push_register` limits the account's devices. Those with the most refusals are dropped first, then the
-//! oldest.
+//! Only the newest marker of each account and device is kept. Markers are written with an archive commit or by `push_due_set`.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -10,6 +14,7 @@ use eider_storage::{PushDue, PushRegistration};
 
 use super::*;
 
+/// A registration whose time follows the device's number, so that a lower number is older.
 pub fn registration(device: i64) -> PushRegistration {
     PushRegistration {
         device,
@@ -58,7 +63,7 @@ pub async fn push_registrations_are_replaced_and_limited(bench: &mut Bench) {
     assert_eq!(devices().await, [2, 3, 4]);
     s.push_set_refusals(alice, 4, 2).await.unwrap();
     assert_eq!(s.push_registrations(alice).await.unwrap()[2].refusals, 2);
-    // The new one stays although its time is the oldest.
+    // Device 4 is dropped for its refusals. The new registration stays, although its time is the oldest.
     s.push_register(alice, &registration(-5), 3).await.unwrap();
     assert_eq!(devices().await, [-5, 2, 3]);
     s.push_unregister(alice, &[-5, 3, 9]).await.unwrap();
@@ -97,14 +102,17 @@ pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
     bench.storage.archive_commit(commit).await.unwrap();
     bench.reopen().await;
     let s = &bench.storage;
+    // The first of these is older than the stored marker of its device, so it is ignored.
     let late = [due(alice, -1, 1), due(alice, 2, 4)];
     s.push_due_set(&late).await.unwrap();
     s.account_remove(bob, &[]).await.unwrap();
     let of_alice = |due| (due, Some("alice@example.org".to_owned()));
     let first = [due(alice, -1, 3), due(alice, 2, 4)].map(of_alice);
     assert_eq!(s.push_due_list(None, 2).await.unwrap(), first);
+    // The marker of a removed account is still listed, but without an address.
     let rest = s.push_due_list(Some(&first[1].0), 2).await.unwrap();
     assert_eq!(rest, [(due(bob, 1, 1), None)]);
+    // A marker is cleared unless it is newer than the given time, so only the one of device -1, from second 3, stays.
     let done = [
         (alice, -1, at_second(2)),
         (alice, 2, at_second(4)),
@@ -114,7 +122,8 @@ pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
     assert_eq!(s.push_due_list(None, 9).await.unwrap(), first[..1]);
 }
 
-/// Makes each call for an account without registrations, while another account has device 1.
+/// Makes each call for an account without registrations, while another account has device 1. Returns the name of each call, and
+/// whether it gave the expected result.
 pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 4] {
     let found = s.push_registrations(eve).await.unwrap();
     let refused = s.push_set_refusals(eve, 1, 9).await;
