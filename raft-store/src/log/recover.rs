@@ -1,16 +1,17 @@
-//! Replays all frames at startup, and distinguishes a torn final write from corruption.
+//! Replays the Raft log at startup, and distinguishes a torn final write from corruption.
 //!
-//! After the first bad frame the rest of the log is searched for a valid frame. If there is one, the bad frame was once durable, so
-//! the log is damaged and startup fails with the file and offset. Otherwise the bad frame was never finished, and the next write
-//! replaces it.
+//! The log is stored in files (*segments*). A *spare* is a preallocated segment without frames. A *frame* is one synced write,
+//! and contains a sequence number and a hash of its predecessor (the *chain*). A frame of the kind *batch* holds *records*, each
+//! of which changes the log's state: for example, it adds entries or stores a vote. Replaying the records rebuilds that state,
+//! and with it the *tail*, which caches the newest entries, and the *marks*, a sparse index of frames.
+//!
+//! After the first bad frame the rest of the log is searched for a valid frame. Each batch is synced before the next frame is
+//! written. So if there is a later frame, the bad one was once durable: the log is damaged, and startup fails with the file and
+//! offset. Otherwise the bad frame was never finished, and the next write replaces it.
 //!
 //! A torn last frame looks like one that was acknowledged and corrupted later. A marker frame, the *seal*, narrows that window:
-//! written 50 ms after the last sync, it proves that the previous frame was durable. If a member still restarts with less than it
-//! acknowledged, its peers detect that (`raft::promises`).
-//!
-//! The log is stored in files (*segments*). A *spare* is a preallocated segment without frames. Each frame is one synced write,
-//! and contains a hash of its predecessor (the *chain*). The *tail* caches the newest entries, and *marks* are a sparse index of
-//! frames.
+//! written 50 ms after the last sync, it proves that the previous frame was durable. It is not part of the chain, and the next
+//! batch overwrites it. If a member still restarts with less than it acknowledged, its peers detect that (`raft::promises`).
 
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
 use super::preallocation;
@@ -48,7 +49,7 @@ struct Replay {
 struct Scanned {
     segment: Segment,
     bytes: Vec<u8>,
-    /// The offsets of the last valid frame.
+    /// The offsets of the last valid batch. Without one, both are `FRAMES_AT`, the offset of a segment's first frame.
     last_frame_start: u64,
     last_frame_end: u64,
     frames: u64,
@@ -132,7 +133,9 @@ impl Replay {
         }
     }
 
-    /// Whether `frame` continues the chain. Any batch may start it if older segments were deleted.
+    /// Whether `frame` is the next batch of the chain. `first_of_log` says whether its segment is the first that the log ever
+    /// had. If not, and nothing has been read yet, the frame's predecessor was deleted with the older segments, so any batch may
+    /// start the chain.
     fn follows(&self, frame: &Frame<'_>, first_of_log: bool) -> bool {
         let is_next = frame.sequence == self.sequence && frame.previous == self.chain;
         let starts_chain = self.is_empty && !first_of_log;
@@ -152,6 +155,7 @@ impl Replay {
             (self.sequence, self.chain) = (frame.sequence + 1, frame.chain);
             let next = offset + frame.bytes as u64;
             for (number, record) in records.into_iter().enumerate() {
+                // A segment's first record must be a `Begin`, and no other record may be one.
                 let first = number == 0 && scanned.frames == 0;
                 if first != matches!(record, Record::Begin { .. }) {
                     return Err(
@@ -182,6 +186,8 @@ impl Replay {
         highest: &mut Option<u64>,
     ) -> Result<(), &'static str> {
         match record {
+            // Each segment starts by repeating the log's state, so that the segments before it can be deleted. In the oldest
+            // segment, this record therefore says where the remaining log begins.
             Record::Begin {
                 last,
                 vote,
@@ -197,16 +203,18 @@ impl Replay {
             }
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Committed(committed) => self.committed = committed,
+            // Discards the entries that follow `after`.
             Record::Truncate { after } => {
                 let next = after.map_or(0, |id| id.index + 1);
                 self.last = after;
                 self.tail.truncate(next);
                 self.marks.truncate(next);
-                // The truncation reaches into segments that have been deleted.
+                // If the truncation reaches into segments that have been deleted, the log now begins at the truncation.
                 if self.purged.map(|id| id.index) > after.map(|id| id.index) {
                     self.purged = after;
                 }
             }
+            // Discards all entries. The next entry follows `at`.
             Record::Reset { at } => {
                 (self.purged, self.last) = (Some(at), Some(at));
                 self.tail.restart(at.index + 1);
@@ -252,6 +260,8 @@ pub fn open(
         .map_err(|error| Error::io(dir, error))?;
     let ids = segment::list(disk, dir)?;
     if ids.is_empty() {
+        // `published` is the last entry of the newest durable snapshot. A member that has a snapshot has had a log too, so that
+        // log is lost and must not be replaced with an empty one.
         if settings.must_exist || settings.published.is_some() {
             return Err(Error::Missing(dir.clone()));
         }
@@ -280,7 +290,10 @@ pub fn open(
 
 type Segments = (VecDeque<UsedSegment>, Scanned, Vec<Segment>);
 
-/// Reads all segments. Returns those with frames, the current one, and the spares.
+/// Reads all segments, oldest first. Returns those with frames, the current one, in which writing continues, and the spares.
+///
+/// The replay stops at the first segment that does not continue the chain. That segment and all later ones count as spares, and
+/// `refuse_damage` verifies that they hold no newer frames.
 fn scan(
     disk: &dyn Disk,
     settings: &Settings,
@@ -333,6 +346,8 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     let is_matching_seal = |frame: &Frame<'_>| {
         frame.kind == Kind::Seal && frame.sequence == sequence && frame.previous == replay.chain
     };
+    // The replay has stopped at `last_frame_end`. The length of a bad frame cannot be trusted, so the search for a later frame
+    // tries every aligned offset after its start.
     let is_unexpected = current
         .frame(current.last_frame_end)
         .is_some_and(|frame| !is_matching_seal(&frame));
@@ -353,7 +368,7 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     }
 }
 
-/// Fails if entries are missing between the published snapshot and the start of the log.
+/// Fails if entries are missing between the newest durable snapshot and the start of the log.
 fn check_gap(settings: &Settings, replay: &Replay) -> Result<(), Error> {
     let snapshot = settings.published;
     match replay.purged {

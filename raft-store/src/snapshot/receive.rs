@@ -2,6 +2,11 @@
 //! only committed state, whichever member sent it.
 //!
 //! To *publish* a snapshot is to make it durable under its final name, so that the next start loads it.
+//!
+//! File I/O blocks, so the work is split in two. `Incoming` is the handle for async code: it queues a `Request` in the `Shared`
+//! state, wakes the job, and awaits the answer. `Receive` is the *job*, which owns the file. A `Spawner` calls its `step` method
+//! repeatedly, on a separate thread or in a simulation. Its result says when the next call is due: at once (`Next::Again`),
+//! after a pause (`Next::After`), or when the job is woken (`Next::Wait`).
 
 use std::collections::VecDeque;
 use std::io::Write;
@@ -28,6 +33,7 @@ pub(crate) struct Incoming {
 }
 
 struct Shared {
+    /// The file size that the sender has announced.
     bytes: u64,
     state: Mutex<State>,
 }
@@ -58,7 +64,8 @@ pub(crate) struct Received {
 const ENDED: Error = Error::Content("the task that receives the snapshot has stopped");
 
 impl Incoming {
-    /// `id` is the hash in the last block, and `bytes` is the file size. If the disk is full, the first chunk fails.
+    /// `id` and `bytes` are what the sender has announced: the hash in the snapshot file's last block, and the file's size. The
+    /// space is allocated in advance, so if the disk is full, the first chunk fails.
     pub(crate) fn begin(
         snapshots: &Snapshots,
         spawner: &dyn Spawner,
@@ -134,6 +141,7 @@ impl Drop for Incoming {
 
 type ResultSender = oneshot::Sender<Result<Received, Error>>;
 
+/// What the job does in its next step.
 enum Step {
     Create,
     NextRequest,
@@ -141,6 +149,7 @@ enum Step {
     Wrote(oneshot::Sender<Result<u64, Error>>),
     /// The whole file is synced. The next step opens it for verification.
     Synced(ResultSender),
+    /// The file is being read back and verified, one block in each step.
     Verify(Box<PacedReader>, ResultSender),
 }
 
@@ -186,6 +195,8 @@ impl Receive {
     /// Verifies the next block of the file, and publishes the snapshot after the last block.
     fn verify(&mut self, mut reader: Box<PacedReader>, sender: ResultSender) -> Next {
         let result = match reader.step() {
+            // More blocks remain. `time` is a pause that limits the rate of reading, to leave disk and CPU time for commits. If
+            // the caller no longer waits for the result, the next arm gives up.
             Ok(Some(time)) if !sender.is_closed() => {
                 self.step = Step::Verify(reader, sender);
                 return Next::After(time);
@@ -233,6 +244,8 @@ impl Receive {
                 }
             }
         }
+        // A simulated disk does not block, but adds the latency of its syncs to `took`. The job waits for that time before its
+        // next step. On a real disk it is zero.
         let took = self
             .file
             .as_mut()

@@ -1,8 +1,12 @@
 //! A link: the connection between the processes (*runs*) of two cluster members. It carries many byte streams, called *wires*.
 //!
-//! A link's reader never blocks, because each wire has room for everything that its peer may send. A link survives a broken TCP
-//! connection (see [`Carrier`]). When the link itself is given up, all its wires break, like the socket of a client that has lost
-//! its network.
+//! Each wire has its own flow control. An end may send only a fixed number of bytes, the *window*, and then needs *credit*, which
+//! the other end returns as it passes the bytes on. A wire can therefore buffer everything that its peer may send, and the link's
+//! reader never blocks.
+//!
+//! A link survives a broken TCP connection (see [`Carrier`]). The carrier writes the frames of the `SendQueue` to the connection,
+//! and calls `arrived` for each wire's frame that it reads. When the link itself is given up, all its wires break, like the
+//! socket of a client that has lost its network.
 
 mod carrier;
 mod pace;
@@ -114,6 +118,8 @@ impl Link {
         let wire = Wire::new(id, self.send_queue.clone());
         self.send_queue.wires.lock().insert(id, wire.clone());
         self.send_queue.send(Frame::Open(id, purpose));
+        // A link that is given up first closes its queue, and then breaks its wires. It may have missed the wire that was just
+        // inserted, so that one is broken here.
         if self.send_queue.frames.is_closed() {
             wire.on_end(Ending::Broken);
         }
@@ -146,7 +152,7 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
                 send_queue.send(Frame::Break(id));
             }
         }
-        // Flow control: the peer has room for this many more bytes.
+        // The peer has passed on this many bytes, so as many may be sent again.
         Frame::Credit(id, bytes) => {
             if let Some(wire) = find(&id) {
                 wire.on_credit(bytes as usize);
@@ -157,14 +163,16 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
                 wire.on_end(Ending::Closed);
             }
         }
-        // The client's session is moving to another member. The wire's remaining data is the stream's state, not output.
+        // This wire forwards a client's stream, and the client's session is moving to another member. The bytes after this frame
+        // are the state of that stream, and must not be written to the client.
         Frame::Back(id) => {
             if let Some(wire) = find(&id) {
                 wire.on_give_back();
             }
         }
         Frame::Break(id) => send_queue.lose(id),
-        // A relaxed peer does not wait for flushes, so credit can be returned to it in large portions. `Hurry` cancels that.
+        // Flushing a wire normally waits until all credit has come back, so credit is returned at once. With `Relax`, the peer
+        // announces that its flushes no longer wait, so credit can be returned in fewer, larger frames. `Hurry` cancels that.
         Frame::Relax(id) | Frame::Hurry(id) => {
             if let Some(wire) = find(&id) {
                 wire.set_peer_relaxed(matches!(frame, Frame::Relax(_)));

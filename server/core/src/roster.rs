@@ -4,8 +4,12 @@
 //! version order (RFC 6121 §2.6.3). A task that holds one roster lock never waits for another.
 //!
 //! Shared groups add contacts that are not stored in the roster. An account's `View` lists them, and is `None` if no group
-//! concerns the account. `merged_item` combines a stored item with a view; without a view, it returns only the user's own part.
-//! A *hidden* item is one that clients do not see.
+//! concerns the account. Only the user's *own part* of an item is stored: the name, roster groups and subscriptions that do not
+//! come from a shared group. `merged_item` combines a stored item with a view; without a view, it returns only the own part.
+//!
+//! A *hidden* item is one that clients do not see, for example one that only records a pre-approval. `merged_item` also returns a
+//! hidden item for a contact that is neither stored nor listed by a group. In a subscription `State`, `to` means that the account
+//! sees the contact's presence, and `from` that the contact sees the account's.
 
 pub mod contacts;
 pub mod group_cache;
@@ -40,6 +44,7 @@ use crate::roster::subscription::{
     Entry, Inbound, Outbound, PendingChange, Presence, Request, State,
 };
 
+/// The number of roster locks. Accounts share them by a hash of their id.
 const LOCKS: usize = 256;
 /// The assumed average number of contacts, for sizing the cache.
 const CONTACTS_PER_ACCOUNT: u64 = 16;
@@ -194,7 +199,8 @@ impl Rosters {
         items_max: u32,
     ) -> Result<RosterReply, Error> {
         let view = self.view(account).await?;
-        // With shared contacts, the version ends with their hash. Such a roster is either unchanged or sent whole.
+        // With shared contacts, the version ends with a hash of the view, so the client's version no longer matches once the
+        // groups change. Shared contacts have no history of changes, so such a roster is either unchanged or sent whole.
         let suffix = view
             .as_ref()
             .map(|view| format!("-{:x}", view.digest()))
@@ -246,8 +252,8 @@ impl Rosters {
                 item.subscription = subscription;
                 item.ask = false;
             }
-            // Do not store the name and groups that the client only repeats from a shared group. `item.shared` is set only on
-            // items in which version 0.1 stored shared contacts.
+            // Do not store the name and groups that the client only repeats from a shared group. The exception is an item with
+            // `shared` set: version 0.1 stored the groups' part in the item itself, and that field records which part it is.
             if let Some(view) = self.view(account).await?.filter(|_| item.shared.is_none()) {
                 keep_own_part(&view, before.clone(), &mut item);
             }
@@ -273,6 +279,8 @@ impl Rosters {
             Ok(version) => {
                 let merged = |view: Option<&View>| merged_item(view, &item.jid, Some(item.clone()));
                 self.update_cache(account, |contacts| contacts.with(&merged(None)));
+                // `shared_push` gives the push a version that `get` never accepts, so the client's next request gets the whole
+                // roster.
                 Ok(Some(match self.groups.view(account) {
                     Some(view) => shared_push(version, &merged(Some(&view))),
                     None => push(version, item_element(item)),
@@ -338,6 +346,8 @@ impl Rosters {
         Ok(self.storage.pending_has(account, contact).await?)
     }
 
+    /// Returns the contact's stored item, and the `Entry` on which the subscription rules work. The entry includes a pending
+    /// request and the subscriptions from shared groups. It is `listed` if the contact is in the roster that clients see.
     async fn read(
         &self,
         account: AccountId,
@@ -457,6 +467,7 @@ impl Rosters {
         next: Entry,
         limits: Limits,
     ) -> Result<Option<Option<Element>>, Error> {
+        // The parts of an entry that are stored in the roster item. A request from the contact is stored separately.
         let item_fields = |e: Entry| {
             (
                 e.listed,
@@ -517,7 +528,8 @@ impl Rosters {
         Ok(contacts.with_view(self.groups.view(account)))
     }
 
-    /// Applies a stored change to the cache. A load that is in progress then inserts no stale entry.
+    /// Applies a stored change to the cache. `remove` also cancels the guard of a load that is in progress in `contacts`, so that
+    /// the load cannot insert the roster as it was before the change.
     fn update_cache(&self, account: AccountId, change: impl FnOnce(&Contacts) -> Contacts) {
         if let Some((_, contacts)) = self.contacts.remove(&account) {
             self.contacts.insert(account, change(&contacts));

@@ -1,4 +1,11 @@
-//! Names, limits, TLS and failover with OpenLDAP.
+//! Tests the LDAP account source against a real OpenLDAP server (`Slapd`): names, limits, TLS, failover and groups.
+//!
+//! Most tests never start Eider's server, and only run commands with its configuration. `expect(server, user, password, text)`
+//! runs `eider user test`, and checks that its output contains the text. With an empty password, it only looks the user up.
+//! `findings` returns what `eider check` reports about the source.
+//!
+//! `Slapd::options` returns working options, one per line. The tests append lines or replace text in them. Replacing a key with
+//! `#` turns its line into a TOML comment, which removes the option.
 
 use std::process::Command;
 
@@ -11,6 +18,7 @@ use crate::commands::run;
 const RIGHT: &str = "the password is right";
 const ABSENT: &str = "no such user";
 
+/// A stopped Eider server whose host has an LDAP source with these options.
 fn server(options: &str) -> Result<Server> {
     stopped(
         "localhost",
@@ -22,6 +30,7 @@ fn server(options: &str) -> Result<Server> {
 fn an_entry_has_exactly_one_name() -> Result<()> {
     let slapd = Slapd::start("")?;
     let server = server(&slapd.options())?;
+    // Characters that are special in an LDAP filter must be taken literally. `\66` would be the escape for `f`.
     for name in ["a*", "(b)", "c\\d", "Jürgen", "fine", "twin"] {
         slapd.add_user(name, "pencil")?;
         expect(&server, name, "pencil", RIGHT)?;
@@ -30,6 +39,7 @@ fn an_entry_has_exactly_one_name() -> Result<()> {
         expect(&server, name, "pencil", ABSENT)?;
     }
 
+    // If an entry has a second `uid`, only the one in its DN gets an account.
     let fine = Slapd::dn("fine");
     slapd.change(&format!(
         "dn: {fine}\nchangetype: modify\nadd: uid\nuid: alias\n"
@@ -37,6 +47,7 @@ fn an_entry_has_exactly_one_name() -> Result<()> {
     expect(&server, "alias", "pencil", "is not exactly alias")?;
     expect(&server, "fine", "pencil", RIGHT)?;
 
+    // A name that two entries share is an error. An email address is a user name only if its domain is the host.
     slapd.change(
         "dn: cn=Other,ou=people,dc=example,dc=org\nobjectClass: inetOrgPerson\nsn: Other\nuid: twin\n\
          mail: other@localhost\nmail: foreign@example.com\n",
@@ -55,6 +66,8 @@ fn the_password_policy_disables_locks_and_expires() -> Result<()> {
     slapd.disable("anna", true)?;
     expect(&server, "anna", "", "disabled by pwdAccountLockedTime")?;
 
+    // `disable` has set this attribute to the year 0, which means a permanent lock. Any other time is a lockout after wrong
+    // passwords: the user is not disabled, but cannot log in.
     slapd.set("anna", "pwdAccountLockedTime", Some("20200101000000Z"))?;
     expect(&server, "anna", "", "the user exists")?;
     expect(&server, "anna", "pencil", "the source has locked")?;
@@ -65,6 +78,8 @@ fn the_password_policy_disables_locks_and_expires() -> Result<()> {
     expect(&server, "anna", "pencil", "the password has expired")
 }
 
+/// A *fault* is a failure of the source, as opposed to an answer such as "no such user". This directory returns at most one entry
+/// for a search, so any search that matches more exceeds its size limit.
 #[test]
 fn limits_and_wrong_settings_are_faults() -> Result<()> {
     let slapd = Slapd::start("sizelimit 1")?;
@@ -81,6 +96,7 @@ fn limits_and_wrong_settings_are_faults() -> Result<()> {
         expect(&server, "anna", "pencil", reason)?;
     }
 
+    // If the option is missing, the password is read from a systemd credential that is named after the option.
     let elsewhere = server(&options.replace("bind_password", "#"))?;
     let credential = elsewhere
         .directory
@@ -92,6 +108,7 @@ fn limits_and_wrong_settings_are_faults() -> Result<()> {
     )]);
     expect(&elsewhere, "anna", "pencil", RIGHT)?;
 
+    // Unlike some other servers, Eider does not substitute `%u`, so this filter matches nobody.
     let unmatched = findings(&server(&format!("{options}user_filter = '(uid=%u)'"))?)?;
     assert!(unmatched[0].contains("no visible entry"), "{unmatched:?}");
     let limited = findings(&server(&format!(
@@ -100,6 +117,7 @@ fn limits_and_wrong_settings_are_faults() -> Result<()> {
     assert!(limited[0].contains("source-groups-failing"), "{limited:?}");
     assert!(limited[0].contains("sizeLimitExceeded"), "{limited:?}");
 
+    // Two entries now match. The truncated result must not be taken for a unique match.
     slapd.set("anna", "sn", Some("bert"))?;
     let by_surname = server(&format!("{options}name_attribute = 'sn'"))?;
     expect(&by_surname, "bert", "", "sizeLimitExceeded")
@@ -110,6 +128,7 @@ fn the_next_server_is_used_if_one_is_down_or_hangs() -> Result<()> {
     let (hanging, working) = (Slapd::start("")?, Slapd::start("")?);
     working.add_user("anna", "pencil")?;
     hanging.freeze(true)?;
+    // Nothing listens on the first port, and the second server never answers.
     let urls = format!(
         "'ldap://localhost:{}', 'ldap://localhost:{}', 'ldaps://localhost:{}'",
         free_port()?,
@@ -137,6 +156,8 @@ fn names_are_escaped_and_the_check_needs_a_user_who_can_log_in() -> Result<()> {
     slapd.change(
         "dn: cn=Chat,ou=people,dc=example,dc=org\nobjectClass: groupOfNames\nmember: cn=gone\n",
     )?;
+    // Each option leaves nobody who can log in: the only address has another domain than the host, the group's only member does
+    // not exist, or the group itself does not.
     for (option, reason) in [
         ("name_attribute = 'mail'", "name_domain"),
         ("login_group = '(cn=Chat)'", "not in login_group"),
@@ -188,6 +209,8 @@ fn certificates_can_be_pinned_and_presented() -> Result<()> {
     )
 }
 
+/// Three kinds of group. `Outer` and `Inner` contain each other, and `Inner` contains `Unix`. Anna's DN is spelled differently
+/// from her entry's, and `root` has no entry.
 const GROUPS: &str = "\
 dn: cn=Outer,ou=groups,dc=example,dc=org
 objectClass: groupOfNames

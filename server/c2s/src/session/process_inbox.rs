@@ -1,8 +1,17 @@
-//! Processes the inbox, the queue of stanzas read from the client. Items start in order and complete in order, and count as
-//! handled when they complete.
+//! Processes the inbox, the queue of stanzas read from the client.
+//!
+//! To *start* a stanza is to pass it to the external filters, if there are any, and then to the router. To *complete* it is to
+//! remove it from the inbox once its work is done. Only then does it count as handled for stream management (`sm`, XEP-0198).
+//! Items start in order and complete in order. A message can start while earlier messages wait for their commit; any other stanza
+//! starts only as the oldest item, the *head*.
+//!
+//! Requests cause output, so a client that does not take its *answers* is slowed down in three stages. Once the answers that it
+//! has not read or acknowledged reach `queue_bytes`, nothing starts. If the inbox then fills up, the session stops reading and
+//! would never see an acknowledgement, so items start again, but all except messages are refused. If more than `inbox_stanzas`
+//! items start in this way without an acknowledgement, the session ends.
 //!
 //! A *tick* is one of the times, at most 80 ms apart, at which all sessions start work that can wait. Receipts and read markers
-//! can be *held* in the inbox until then, unless they are *released* earlier.
+//! can be *held* in the inbox until then, so that they share a commit. *Releasing* them lets them start earlier.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -18,18 +27,20 @@ use crate::router::{Step, StepOutcome};
 impl Session {
     /// Starts the items that may start, and completes those that are finished.
     pub(super) fn poll_inbox(&mut self, cx: &mut Context<'_>) -> Progress {
+        // Held stanzas must not delay the emptying of the inbox, or fill it so far that the session stops reading.
         if self.must_finish_inbox() || self.is_inbox_half_full() {
             self.inbox.release();
         }
         let mut progressed = false;
         loop {
             progressed |= self.start_items();
-            // The client keeps sending, although it does not take the answers.
+            // The client keeps sending although it does not take its answers. An acknowledgement would have reset this count.
             if self.started_over_limit > self.limits.inbox_stanzas {
                 return Progress::End(SessionEnd::Overflow);
             }
             match self.poll_head(cx) {
-                // While the oldest item waits, a later message can get the verdict of the external stanza filters.
+                // While the head waits for its commit, a later message may be waiting for the external filters. Polling them here
+                // lets that message be routed without waiting for the commit.
                 Progress::None
                     if self.parts.sessions.hooks.filters_stanzas()
                         && self.inbox.poll_filter(cx) =>
@@ -41,7 +52,8 @@ impl Session {
                 Progress::End(end) => return Progress::End(end),
             }
         }
-        // A stream that wants to resume waits for the checks of whether the session has missed stanzas.
+        // A new stream that wants to resume this session waits until the inbox is empty, and until the background checks for
+        // stanzas that the session has missed (*gaps*) have finished.
         let is_checked = self.gaps.check.is_none() && self.gaps.replay_check.is_none();
         if self.inbox.is_empty() && self.pending_resume.is_some() && is_checked {
             if let Progress::End(end) = self.attach_pending_stream() {
@@ -49,7 +61,7 @@ impl Session {
             }
             progressed = true;
         }
-        // A move to another cluster member waits for an empty inbox.
+        // A move to another cluster member also waits for an empty inbox. `done` then reports whether the session can move.
         let pending_move = self.pending_move.as_mut().filter(|_| self.inbox.is_empty());
         if let Some(done) = pending_move.and_then(|pending| pending.done.take()) {
             let _ = done.send(self.can_move());
@@ -70,7 +82,8 @@ impl Session {
             .is_full(limits.inbox_stanzas / 2, limits.inbox_bytes / 2)
     }
 
-    /// Whether the client has so much unacknowledged data that it gets no more until it acknowledges.
+    /// Whether the client has left so much data unacknowledged that it gets no more until it acknowledges. Answers and other
+    /// stanzas are counted separately. `held_bytes` is the size of the latter, and is unrelated to the held items of the inbox.
     pub(super) fn waits_for_acknowledgement(&self) -> bool {
         self.sm.is_some()
             && (self.is_answer_queue_full() || self.held_bytes() >= self.limits.queue_bytes / 2)
@@ -81,8 +94,9 @@ impl Session {
         self.answer_bytes() >= self.limits.queue_bytes
     }
 
-    /// Whether new items may start. They wait while the client has not read or acknowledged earlier answers. They start anyway if
-    /// the inbox must be emptied, or if it is so full that the client's acknowledgement could not be read.
+    /// Whether new items may start. They wait while too much output has not been written to the socket (`is_congested`). They
+    /// also wait while the answers are at their limit, unless the inbox is full: the session could then not read the client's
+    /// acknowledgement. They never wait if the inbox must be emptied.
     fn may_start_items(&self) -> bool {
         let waits = self.is_congested() || (self.is_answer_queue_full() && !self.is_inbox_full());
         self.must_finish_inbox() || !waits
@@ -104,11 +118,13 @@ impl Session {
             return has_started;
         }
         let is_over_limit = self.is_answer_queue_full();
-        // `turn` says whether earlier messages are still waiting for their commit.
+        // `turn` says whether earlier messages are still waiting for their commit. If so, the router sends even a message that
+        // needs no storing through the archive writer, so that it does not overtake them.
         while let Some((entry, turn)) = self.inbox.startable() {
             has_started = true;
             self.started_over_limit += usize::from(is_over_limit);
             if is_over_limit && entry.stanza.kind() != Kind::Message {
+                // Despite its name, this only answers with `resource-constraint`, which suits any kind of stanza.
                 self.parts.router.not_stored(&self.handle, &entry.stanza);
                 entry.state = State::Finished;
                 continue;
@@ -129,6 +145,7 @@ impl Session {
         has_started
     }
 
+    /// Polls the oldest item, and completes it if its work is done.
     fn poll_head(&mut self, cx: &mut Context<'_>) -> Progress {
         match self.inbox.head() {
             None => Progress::None,
@@ -161,18 +178,19 @@ impl Session {
             let histogram = self.parts.metrics.stanza_seconds.of(entry.stanza.kind());
             histogram.observe(read_at.elapsed().as_secs_f64());
         }
-        // An IQ can make the session unavailable too (XEP-0186 §3.2).
+        // The stanza may have changed the session's availability. Besides a presence, an IQ can do that (XEP-0186 §3.2).
         if entry.stanza.kind() != Kind::Message {
             self.after_presence();
         }
+        // Stream management counts only the stanzas that were read after it was enabled.
         if entry.counted {
             self.is_ack_urgent |= !is_only_chat_state(&entry.stanza);
             self.count_handled();
         }
     }
 
-    /// Counts a stanza for stream management. At the count `ack_at_count`, all stanzas before the client's `<r/>` are
-    /// handled, so the request is answered.
+    /// Counts a stanza as handled. If the client has requested an acknowledgement with `<r/>`, `ack_at_count` is the count at
+    /// which all stanzas before that request are handled. The request is answered when that count is reached.
     fn count_handled(&mut self) {
         let Some(sm) = self.sm.as_mut() else { return };
         sm.handled = sm.handled.wrapping_add(1);
@@ -197,12 +215,14 @@ enum Completion {
     NotStored,
     /// It is unknown whether the message was stored.
     Unconfirmed,
-    /// The stanza must be routed again.
+    /// The stanza must be routed again, because a filter has allowed it, or because the router now has what it was waiting for,
+    /// such as the recipient's account.
     Reroute,
 }
 
 fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
     match &mut entry.state {
+        // These have not started, so there is nothing to poll. `start_items` starts them when it is their turn.
         State::Unrouted | State::Held => Poll::Pending,
         State::Finished => Poll::Ready(Completion::Handled),
         // The outer error means that no answer came. Another member may then have stored the message.

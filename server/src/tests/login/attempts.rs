@@ -1,7 +1,8 @@
 //! Tests how failed logins are counted when a client tries several SASL mechanisms in turn.
 //!
-//! The only account is `juliet`. A wrong password that is repeated for one account counts once, even on a new connection. Once a
-//! limit is reached, even the right password gets `temporary-auth-failure`.
+//! The only account is `juliet`. A wrong password that is repeated for one account counts once, even on a new connection. SCRAM
+//! does not reveal the password, so each SCRAM failure counts at first. It is retracted if PLAIN, on the same connection, then
+//! reveals that it had the same wrong password. Once a limit is reached, even the right password gets `temporary-auth-failure`.
 
 use std::time::Duration;
 
@@ -47,11 +48,13 @@ async fn different_wrong_passwords_count_separately() {
     }
 }
 
-/// A failed SCRAM attempt is forgiven if PLAIN then shows that it used the same wrong password. That comparison costs
-/// milliseconds of CPU, so it is skipped for a client that disconnects without waiting for the answer.
+/// To retract a SCRAM failure, the server must test its proof against the password from PLAIN. That costs milliseconds of CPU, so
+/// it is skipped for a client that disconnects without waiting for the answer.
 #[tokio::test]
 async fn a_scram_failure_still_counts_if_the_client_disconnects_early() {
     let server = Server::start(|config| config.login.attempts_per_account = 2).await;
+    // These count as one failure. The first repetition of a wrong password is answered at once, but the next will be delayed by
+    // one second.
     for _ in 0..2 {
         let reply = server
             .connect_tls()
@@ -60,12 +63,14 @@ async fn a_scram_failure_still_counts_if_the_client_disconnects_early() {
             .await;
         assert!(reply.contains("<not-authorized/>"), "{reply}");
     }
+    // This is the second failure, which reaches the limit unless it is retracted.
     let mut client = server.connect_tls().await;
     let reply = client.scram("juliet", "old", None).await;
     assert!(reply.contains("<not-authorized/>"), "{reply}");
     let message = STANDARD.encode(plain("old"));
     let auth = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>";
     client.send(&format!("{auth}{message}</auth>")).await;
+    // Disconnect during that delay, which comes before the proof is tested.
     tokio::time::sleep(Duration::from_millis(300)).await;
     drop(client);
     let mut client = server.connect_tls().await;

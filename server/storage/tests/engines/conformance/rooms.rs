@@ -1,8 +1,11 @@
-//! Rooms on either engine.
+//! Tests of room storage, which run on both engines.
 //!
-//! A destroyed room's name stays reserved for a while (`RoomGone`). `sweep` is the periodic deletion of obsolete rows.
+//! A destroyed room's name stays reserved for a while (`RoomGone`). `sweep` deletes one batch of obsolete rows, such as the
+//! archives of destroyed rooms and the reservations that ended before the given time, so the tests repeat it until it returns 0.
+//! `at_second(n)` is `n` seconds after the fixed time `NOW`. A `Position` numbers the messages of one archive, starting at 1.
 //!
-//! Where a call needs a limit that does not matter to the test, it gets 9.
+//! If a call needs a limit that does not matter to the test, it gets 9 or 99. A final argument `&[]` is the list of hook events
+//! to store with the change.
 
 use eider_storage::{
     ArchiveFilter, Direction, Error, PageRequest, RoomAffiliation, RoomFound, RoomGone,
@@ -109,6 +112,8 @@ pub async fn room_life(bench: &mut Bench) {
     assert_eq!(found.rows, []);
 }
 
+/// One batch of a sweep cannot finish 40 rooms. Half of them have no archive, and must not make the sweep report that nothing is
+/// left.
 pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
     let s = &bench.storage;
     for number in 0..40 {
@@ -128,15 +133,19 @@ pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
     while s.sweep(at_second(39)).await.unwrap() > 0 {}
     let counts = s.counts(&|_, _| {}).await.unwrap();
     let rows = |table: &str| counts.iter().find(|one| one.table == table).unwrap().rows;
+    // `removed_account` also lists the rooms whose archives have yet to be deleted. Only the reservation of room39 remains in
+    // `room_gone`, because it did not end before the time of the sweep.
     let left = ["archive", "message", "removed_account", "room_gone"].map(rows);
     assert_eq!(left, [0, 0, 0, 1]);
+    // The owner who destroyed a room is stored separately in the table `meta`, and must be deleted with the reservation.
     for (name, is_kept) in [("room38", false), ("room39", true)] {
         let key = format!("room_destroyed_by/{name}@{SERVICE}");
         assert_eq!(s.meta_get(&key).await.unwrap().is_some(), is_kept);
     }
 }
 
-/// The spam limits record which *strangers* (non-contacts) an account has written to. Records of room occupants expire.
+/// The spam limits record which *strangers* (non-contacts) an account has written to, here the occupant of a room. A sweep
+/// deletes such a record once it is more than six days older than the time that the sweep is given.
 pub async fn a_sweep_forgets_occupants_who_were_strangers(bench: &mut Bench) {
     let s = &bench.storage;
     let eve = super::account(s, "eve").await;
@@ -183,7 +192,7 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     let changed = s.room_change(coven, None, std::slice::from_ref(&admin), &[]);
     changed.await.unwrap();
     assert_eq!(load_room(s, "coven").await.1[0], admin);
-    // A user with a hat (XEP-0317) is stored even without an affiliation.
+    // A user with a hat, which is a custom title in a room (XEP-0317), is stored even without an affiliation.
     let with_hat = RoomAffiliation {
         hats: "scribe".into(),
         ..affiliated("bob@example.org", "none", None)
@@ -219,6 +228,7 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     assert!(matches!(after_destroy, Err(Error::Conflict(_))));
     let after_destroy = s.room_vcard_set(coven, None, &new).await;
     assert!(matches!(after_destroy, Err(Error::Conflict(_))));
+    // Saving the occupants of a destroyed room succeeds, but stores nothing.
     s.room_occupants_set(coven, &inside).await.unwrap();
     let counts = s.counts(&|_, _| {}).await.unwrap();
     let left = counts
@@ -240,9 +250,12 @@ pub async fn the_last_affiliation_of_a_change_wins(bench: &mut Bench) {
     assert_eq!(load_room(s, "coven").await.1, repeated[1..2]);
 }
 
+/// An account's *memberships* are the rooms in which it is an owner, admin, member or MUC/Sub subscriber. Bob subscribes to room
+/// `c`, is banned from `b`, and is a member of `a`.
 pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     let s = &bench.storage;
     let (alice, bob) = ("alice@example.org", "bob@example.org");
+    // The positions and `nodes`, a bit mask of the subscribed kinds of event, only have to be read back unchanged.
     let subscriber = RoomAffiliation {
         since: Position(1),
         subscription: Some(RoomSubscription {
@@ -266,6 +279,8 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     let room = ids[0];
     let rows = vec![row(room, 0, alice, ARCHIVED, NOW); 3];
     let stored = s.archive_commit(commit_of("hello", rows)).await.unwrap();
+    // `delivered` is the position up to which a subscriber has received the room's messages. Bob's must stay at the second
+    // message: it never goes back, Alice has her own, and storing his entry again does not reset it.
     for (jid, position) in [(bob, stored[1]), (bob, stored[0]), (alice, stored[2])] {
         s.room_delivered(jid, &[(room, position)]).await.unwrap();
     }
@@ -276,10 +291,12 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     assert!(all.iter().map(|one| one.room.id).eq([ids[2], room]));
     assert_eq!(all[1].entry, subscriber);
     assert_eq!((all[1].delivered, all[1].last), (stored[1], stored[2]));
+    // Both the filter for subscriptions and the page after room `a` leave only room `c`.
     for (only_subscribed, after) in [(true, ""), (false, all[0].jid.as_str())] {
         let page = s.room_memberships(bob, only_subscribed, after, 1).await;
         assert_eq!(page.unwrap(), all[1..]);
     }
+    // A replay of the newest `count` messages starts after the returned position.
     for (count, start) in [(0, stored[2]), (2, stored[0]), (3, Position(0))] {
         let found = s.room_replay_start(room, Position(0), count).await;
         assert_eq!(found.unwrap(), start);
@@ -309,6 +326,7 @@ pub async fn lists_of_rooms(bench: &mut Bench) {
     assert_eq!(elsewhere.await.unwrap(), []);
 }
 
+/// The limit on rooms applies to each owner, and removing an account removes its affiliations but not its rooms.
 pub async fn accounts_and_rooms(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
