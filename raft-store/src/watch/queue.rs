@@ -1,4 +1,11 @@
 //! The ring of recent events, and the queue of each watcher.
+//!
+//! A *watcher* follows the changes of all keys with some prefix. Each change is an event with a *revision*, the store's count of
+//! changes. A new event goes into the one `Ring`, and into the `Queue` of each matching watcher. When a watcher starts or resumes
+//! at an earlier revision, its queue is first filled from the ring.
+//!
+//! Both have a size limit. If a queue overflows, or the ring no longer has the events that a watcher needs, the watcher gets
+//! `Resync` instead of events. It must then read its keys from the store again, and resume at the revision that it has read.
 
 use super::Event;
 use crate::ids::Revision;
@@ -25,10 +32,12 @@ pub(super) struct Queue {
     pub(super) after: Revision,
     events: VecDeque<state::Event>,
     bytes: usize,
-    /// A pending `Resync`. No events are queued while it is set.
+    /// The revision of a `Resync` that the watcher has not taken yet. When it reads the store again, it will find at least this
+    /// revision. No events are queued while this is set.
     pub(super) resync: Option<Revision>,
-    /// The watcher has received `Resync` and has not resumed yet.
+    /// The watcher has taken `Resync` and has not resumed yet. No events are queued in this state either.
     dormant: bool,
+    /// The store has closed, so the watch ends after the queued events.
     pub(super) closed: bool,
     pub(super) waker: Option<Waker>,
 }
@@ -52,6 +61,7 @@ impl Ring {
         }
     }
 
+    /// Adds the event of the next revision, and drops the oldest events that no longer fit in `limit_bytes`.
     pub(super) fn push(&mut self, event: state::Event, limit_bytes: usize) {
         self.last = event.revision();
         self.bytes += cost(&event);
@@ -65,6 +75,7 @@ impl Ring {
         }
     }
 
+    /// Empties the ring after the state has jumped to revision `at`, for example because a snapshot was installed.
     pub(super) fn restart(&mut self, at: Revision) {
         self.events.clear();
         self.bytes = 0;
@@ -93,6 +104,7 @@ impl Queue {
         }
     }
 
+    /// Empties the queue and lets it accept events again, for a watcher that resumes.
     pub(super) fn reset(&mut self) {
         self.events.clear();
         self.bytes = 0;
@@ -118,9 +130,10 @@ impl Queue {
         wake.extend(self.waker.take());
     }
 
+    /// Replaces the queued events with a `Resync` at revision `at`, unless the watcher has one already.
     pub(super) fn require_resync(&mut self, at: Revision, wake: &mut Vec<Waker>) {
         if self.dormant || self.resync.is_some() {
-            // A pending `Resync` must not name an outdated state.
+            // One `Resync` is enough. If the watcher has not taken it yet, raise its revision so that it names the newer state.
             self.resync = self.resync.map(|waiting| waiting.max(at));
             return;
         }

@@ -143,13 +143,15 @@ async fn five_thousand_idle_connections_harm_nobody() {
             joiner.exchange_with(&cluster.founder).await;
         }
     }
-    // Newer connections have displaced all but a few.
+    // The port limits the connections that have not finished their handshake, and closes (*displaces*) older ones to make room
+    // for new ones.
     eventually(|| cluster.founder.port.counters().displaced >= 4_900).await;
     let mut closed = 0;
     for stream in &mut idle {
         let read = timeout(Duration::from_millis(20), stream.read_u8()).await;
         closed += usize::from(read.is_ok());
     }
+    // The port never writes to these connections, so each read that ended before its timeout found a closed one.
     assert!(closed >= 4_980, "{closed}");
     exchange(&mut pair).await;
     member.exchange_with(&cluster.founder).await;
@@ -179,6 +181,8 @@ async fn out_of_files_the_port_waits_and_goes_on() {
     );
 }
 
+/// Uses up the process's file descriptors. An existing connection must keep working meanwhile, and the port must accept new ones
+/// afterwards.
 async fn out_of_files() {
     let cluster = Cluster::found("founder").await;
     let member = cluster.member("member").await;
@@ -187,7 +191,8 @@ async fn out_of_files() {
     let resource = rustix::process::Resource::Nofile;
     let before = rustix::process::getrlimit(resource);
     let mut limit = before;
-    // An odd number, so that only one side of the last connection gets a descriptor.
+    // Leave about 25 descriptors free, with the limit rounded to an odd number. Both ends of each connection are in this process,
+    // so the loop below also uses up the descriptors that the founder needs for accepting connections.
     limit.current = Some(open + 24 + 1 - open % 2);
     rustix::process::setrlimit(resource, limit).expect("lowered");
     let mut idle = Vec::new();

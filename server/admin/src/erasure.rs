@@ -1,6 +1,15 @@
-//! Erases accounts, and erases them again if restoring a backup brings them back. Each erasure is an entry in the [`list`]. An
-//! entry is *due* if the restored database lacked it, so that it has to be applied again. `list::read` with `true` returns only
-//! the due entries.
+//! Erases accounts, and erases them again if restoring a backup brings them back.
+//!
+//! Each erasure is an entry in the [`list`], which is in the database. Every server also keeps a copy in a file in its data
+//! directory, because a restored database lacks the entries that are newer than the backup. `list::merge` adds to each side what
+//! only the other has. An entry that it adds to the database is *due*: the erasure has to be applied again. `list::read` with
+//! `true` returns only the due entries.
+//!
+//! After a restore, `disable_restored_accounts` locks the affected accounts before the server accepts connections, and
+//! `Eraser::run` then erases them in the background.
+//!
+//! An entry does not contain the erased address, but only a salt and the *digest* (hash) of the address with that salt. To find
+//! the accounts that entries refer to, the digest of every existing account has to be computed.
 
 pub mod list;
 pub(crate) mod lookup;
@@ -70,6 +79,7 @@ impl Eraser {
         Ok(done)
     }
 
+    /// Deletes an account and its data without adding an entry to the list, so that it can also repeat an erasure.
     async fn delete(
         &self,
         config: &Arc<Config>,
@@ -167,6 +177,7 @@ impl Eraser {
         })
     }
 
+    /// Erases the restored accounts, and only then clears the entries' due marks, so that a failed attempt is repeated.
     async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
         let due = list::read(&*self.storage, true).await?;
         for (account, _, scope) in restored_accounts(&*self.storage, config, &due).await? {
@@ -194,6 +205,7 @@ async fn restored_accounts(
     if due.is_empty() {
         return Ok(all);
     }
+    // Entries normally share one salt, so the search below usually computes only one digest per account.
     let mut salts: BTreeSet<&str> = BTreeSet::new();
     let mut by_digest: HashMap<&str, Vec<(Timestamp, Option<RoomScope>)>> = HashMap::new();
     for text in due {
@@ -224,6 +236,7 @@ async fn restored_accounts(
                         .filter(|(at, _)| *at >= found.created_at);
                     scopes.extend(later.map(|(_, scope)| *scope));
                 }
+                // The order of the scopes is `None`, `Host`, `All`. If `scopes` is empty, no entry applies to this account.
                 if let Some(widest) = scopes.into_iter().max() {
                     all.push((account, found.id, widest));
                 }

@@ -17,9 +17,9 @@ use crate::language::Texts;
 use crate::layout::Problem;
 use crate::request::{Form, Visitor};
 
-/// With this prefix, browsers let no other domain set it.
+/// The cookie's name. Because of the prefix `__Host-`, browsers let no other domain set it, not even a subdomain.
 const COOKIE: &str = "__Host-eider-sign-in";
-/// Finishing a sign-in takes up to this many requests to the provider.
+/// Finishing a sign-in takes up to this many requests to the provider, so it gets this many times the source's `timeout_ms`.
 const REQUESTS: u32 = 4;
 
 /// The content of the cookie.
@@ -102,7 +102,7 @@ pub fn begun(pages: &Pages, headers: &HeaderMap, state: &str) -> Option<SignInCo
     (begun.pending.state == state).then_some(begun)
 }
 
-/// Checks the provider's response.
+/// Checks the provider's response, which is the `query` with which it sent the browser back, and returns the user who signed in.
 pub async fn finish(
     pages: &Pages,
     visitor: &Visitor,
@@ -126,6 +126,8 @@ pub async fn finish(
         .oidc()
         .ok_or_else(|| refused("the host has no provider"))?;
     let page = page_url(&pages.config(), &pending.host);
+    // The results are nested because `ask`, which applies the timeout, records each outer error as a failure of the host's
+    // account source. An invalid sign-in does not mean that the provider is down, so it is the inner error.
     let finishing = async {
         match oidc
             .finish_sign_in(pending, &page, code, query.get("iss"))

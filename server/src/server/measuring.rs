@@ -22,10 +22,11 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     let (metrics, storage) = (&setup.metrics, &core.parts.storage);
     health::publish_queue_metrics(metrics, &core.parts.sessions);
     health::publish_pool_metrics(metrics, storage.clone());
+    // Register the metrics of the archive writer.
     core.parts.writer.show(metrics);
     memory::start(setup);
 
-    // Weak, because the shutdown waits until nothing holds the archive writer.
+    // These references are weak, because they lead to the archive writer, and the shutdown waits until nothing holds that.
     let (dispatcher, extensions) = (
         Arc::downgrade(&core.dispatcher),
         Arc::downgrade(&core.extensions),
@@ -65,6 +66,8 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
 fn watch_archive_databases(setup: &Setup, core: &Core) {
     let peers = core.parts.sessions.peers.clone();
     let may_move = Box::new(move || peers.serves(Slot::KEEPER));
+    // An archive database is *shared* if every member has it in its configuration. No messages are moved to it before that,
+    // because some members could not read them. Only a cluster member sets this check; without it, all count as shared.
     let of_cluster = setup.is_archive_shared.clone();
     let is_shared =
         Box::new(move |name: &str| of_cluster.get().is_none_or(|is_shared| is_shared(name)));

@@ -1,7 +1,17 @@
-//! Rebuilds the state from a snapshot's items.
+//! Rebuilds the state from a snapshot's items. This file checks their order and decodes them, and `Restore` validates each
+//! decoded part and adds it to the state.
 //!
-//! A *window* holds the recent write results of one member process, a *tombstone* is the id of a removed member, and an *orphan*
-//! is a dead process that still owns keys.
+//! Each *item* has a tag and content. The tags are numbered from 1 in the order in which they must appear: `HEAD`, `META`,
+//! `MEMBER`, `TOMBSTONE`, `WINDOW`, `RESULT`, `CHUNK`, `RECORD`, `ORPHAN`. The first two appear exactly once, and the others any
+//! number of times. Two pairs alternate: each `WINDOW` is followed by its `RESULT` items, and each `CHUNK` by its `RECORD` items.
+//!
+//! The *head* summarises the state, so that the result can be verified, and *meta* is the caller's opaque metadata. A *tombstone*
+//! is the id of a removed member. An *incarnation* identifies one process of a member, and its *window* holds the results of its
+//! recent writes, from the sequence number called its *floor* on. An *orphan* is a dead process that still owns keys.
+//!
+//! A *record* is a key with its value. The state's map keeps records in *chunks*, which are sorted groups of at most `map::FULL`
+//! records. A `CHUNK` item is an ordinary record that also begins a new chunk. Keeping the writer's chunk boundaries lets most
+//! chunks of two members be compared by hash.
 
 use super::*;
 
@@ -10,16 +20,18 @@ use super::*;
 pub(super) struct Parts {
     restore: Option<Restore>,
     meta: Option<Vec<u8>>,
-    /// The previous item's tag, with `RESULT` counted as `WINDOW` and `CHUNK` as `RECORD`.
+    /// The previous item's rank (see `take`), or 0 before the first item.
     last: u8,
+    /// The incarnation of the last `WINDOW` item, to which the following `RESULT` items belong.
     window: Option<Incarnation>,
-    /// Records of the current chunk.
+    /// The records of the current chunk, which `flush` has not added to the state yet.
     records: Vec<Record>,
 }
 
 impl Parts {
     /// Adds one item to the state, after checking that the items are in order.
     pub(super) fn take(&mut self, tag: u8, content: &[u8], limits: Limits) -> Result<(), Error> {
+        // An item's rank is its tag, except that tags which alternate share one rank. Ranks therefore never decrease.
         let rank = match tag {
             RESULT => WINDOW,
             CHUNK => RECORD,
@@ -44,17 +56,20 @@ impl Parts {
             self.restore = Some(Restore::new(head, limits));
             return Ok(());
         }
+        // The records have ended. Add their last chunk now, because an orphan is accepted only if the state has its keys.
         if rank > RECORD {
             self.flush()?;
         }
         self.part(tag, content)
     }
 
+    /// Decodes any item but the head, and adds it to the state. Fails if bytes of `content` are left over.
     fn part(&mut self, tag: u8, content: &[u8]) -> Result<(), Error> {
         let mut from = Reader::new(content);
         let restore = self.restore.as_mut().ok_or(Error::Content("no head"))?;
         let done = match tag {
             META => {
+                // Oversized metadata leaves bytes unread, so `from.finish` below rejects it.
                 self.meta = Some(from.take(content.len().min(META_BYTES), "meta")?.to_vec());
                 Ok(())
             }
@@ -87,6 +102,7 @@ impl Parts {
                 }
             }
             CHUNK | RECORD => {
+                // A full chunk ends even without a `CHUNK` item, which limits the buffered records.
                 if tag == CHUNK || self.records.len() == map::FULL {
                     self.flush()?;
                 }
@@ -97,6 +113,7 @@ impl Parts {
             }
             ORPHAN => {
                 let owner = entry::incarnation(&mut from, "orphaned owner")?;
+                // An orphan's keys are removed in order. The rest of the item is the last key that has been removed so far.
                 restore.orphan(owner, from.rest())
             }
             _ => Err("an unknown item"),
@@ -105,13 +122,16 @@ impl Parts {
         Ok(from.finish("item")?)
     }
 
+    /// Adds the buffered records, if there are any, to the state as one chunk.
     fn flush(&mut self) -> Result<(), Error> {
         let restore = self.restore.as_mut().ok_or(Error::Content("no head"))?;
+        // The chunk gets a vector without spare capacity, and `self.records` keeps its allocation for the next chunk.
         let mut records = Vec::with_capacity(self.records.len());
         records.append(&mut self.records);
         restore.records(records).map_err(Error::Content)
     }
 
+    /// Returns the state, after verifying it against the head, and the caller's metadata.
     pub(super) fn finish(mut self) -> Result<(State, Vec<u8>), Error> {
         self.flush()?;
         let restore = self.restore.ok_or(Error::Content("no head"))?;

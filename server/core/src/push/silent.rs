@@ -1,4 +1,13 @@
-//! Silent notifications, which only make an app connect and have nothing to show.
+//! Silent push notifications, which show nothing to the user. They make an app connect (`Silent::Resume`), remove its
+//! notification for a chat, or update its unread count. A device that `always_alerts`, such as a browser, shows something for
+//! every notification, so `Wake::silent` leaves it out.
+//!
+//! A `Wake` is an event together with the devices of one account that are to be notified of it, and a `Summary` describes the
+//! event. The summary's `sender` identifies the chat.
+//!
+//! `ShownChats` remembers the visible notifications that were sent, in order to avoid useless later ones. A device is asked to
+//! remove a notification only if one is recorded as shown. And the correction of a room's message is not sent to a device that is
+//! known not to show the original.
 
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
@@ -18,7 +27,8 @@ use crate::sessions::SessionHandle;
 /// The most notifications that one member remembers.
 const SHOWN_MAX: usize = 200_000;
 
-/// The chats for which devices have been sent a visible notification that they may still show.
+/// The last visible notification for each pair of a device and a chat. The key is a hash of that pair. Entries can be evicted, so
+/// a missing entry means that nothing is known.
 pub(super) struct ShownChats(Cache<u64, LastNotification>);
 
 /// A device's latest notification for a chat.
@@ -26,6 +36,7 @@ pub(super) struct ShownChats(Cache<u64, LastNotification>);
 struct LastNotification {
     /// A hash of the id that the message had before any correction.
     message: u64,
+    /// Whether the device has removed the notification, or is being asked to.
     is_cleared: bool,
 }
 
@@ -38,6 +49,7 @@ impl ShownChats {
         FixedState::default().hash_one((device, chat.bare_str()))
     }
 
+    /// Hashes a message's id. A correction uses the id that it replaces, so it gets the same hash as its original.
     fn message(summary: &Summary) -> u64 {
         let details = &summary.message;
         FixedState::default().hash_one(details.replaces.as_ref().or(details.id.as_ref()))
@@ -111,8 +123,8 @@ impl Wake {
 }
 
 impl Push {
-    /// Asks the device of a disconnected session to resume it. It does not wait. Each call can cause a notification, unless the
-    /// device would alert its user for it.
+    /// Asks the device of a disconnected session to resume it, unless that device would alert its user. The work is done in the
+    /// background. Each call can cause another notification, so the caller must limit how often it calls.
     pub fn wake_silently(self: &Arc<Self>, session: &SessionHandle) {
         let (this, full) = (self.clone(), session.full.clone());
         let waking = async move {
@@ -120,6 +132,7 @@ impl Push {
                 return this.metrics.push("dropped");
             };
             let summary = Summary::silent(Silent::Resume, full.clone());
+            // A device is registered with the resource of its session.
             let is_own = |resource: &str| full.resource() == Some(resource);
             if let Some(wake) = known.and_then(|known| Wake::silent(&known, summary, is_own)) {
                 this.wake(&wake, false);

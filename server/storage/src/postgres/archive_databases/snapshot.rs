@@ -1,8 +1,16 @@
-//! Combines a snapshot of the main database with the rows that have moved to archive databases, so that a backup or a copy
-//! looks as if all rows were in one database.
+//! Combines a snapshot of the main database with the rows that have moved to archive databases, so that a backup or a copy looks
+//! as if all rows were in one database.
 //!
-//! An *owner* is an account or a room, and its *placement* records which of its rows have moved, and where to. An *amendment*
-//! is a tombstone or a new peer that the main database has recorded for such a row.
+//! An *owner* is an account or a room, whose rows in the table `archive` are numbered by *position*. Its *placement*, in the main
+//! database, names its archive database and two positions. The rows up to `deleted_up_to` have expired. The later ones up to
+//! `moved_up_to` are the *moved* rows, which only the owner's *copy* in the archive database has. The copy can also contain rows
+//! outside that range, which are ignored here.
+//!
+//! An *amendment* is a later change to a row. The main database records it, and it is *pending* until the copy has it too. It
+//! replaces a retracted message with a tombstone, or changes the *peer*, the address of the conversation's other side.
+//!
+//! The search index, `archive_words`, moves with the rows. Each of its rows is a *block*, which has the hashes of the words in an
+//! owner's messages above `after_pos` and up to `last_pos`.
 
 use std::collections::HashMap;
 
@@ -18,6 +26,7 @@ use crate::{Direction, Error, PostgresConfig};
 #[derive(Default)]
 pub(crate) struct MovedRows(HashMap<String, Lease>);
 
+/// Connects to an archive database and begins a snapshot. Fails unless the database has this `id`, which detects a wrong URL.
 async fn begin(config: PostgresConfig, id: &str) -> Result<Lease, Error> {
     let mut archive = Postgres::console(&config).await?;
     archive.begin_snapshot().await?;
@@ -78,24 +87,30 @@ impl MovedRows {
         if self.0.is_empty() || !matches!(table.name, "archive" | "archive_words") {
             return Ok(rows);
         }
-        // Merge in the moved rows. The batch ends at the last key up to which both the main and the moved rows have been read.
-        // A key is (owner, position), and the position -1 comes before all rows of an owner.
+        // Merge in the moved rows. A key is (owner, position), where a block's position is its `after_pos`. The batch may include
+        // only keys up to which both sides have been read, because the next batch continues after its last key. `end` is that
+        // limit: at first the last key from the main database, or no limit if that has no more rows. `cursor` is the key up to
+        // which the moved rows have been read. With the position -1, it is before all moved rows of its owner.
         let mut end = rows.last().map_or((i64::MAX, 0), |row| key(row));
         let (mut cursor, mut count, mut bytes) = (after.map_or((0, -1), key), 0, 0);
         while cursor < end {
+            // Skip to the first owner, from the cursor's on, that has moved rows.
             let Some(placement) = Placement::first_moved(main, cursor.0).await? else {
                 break;
             };
             cursor = cursor.max((placement.owner.0, -1));
             let moved = self.read(main, table, &placement, cursor.1).await?;
+            // Continue after the last row, or with the next owner if this one has no more.
             cursor = moved.last().map_or((cursor.0 + 1, -1), |row| key(row));
             count += moved.len();
             bytes += moved.iter().map(|row| row_bytes(row)).sum::<usize>();
             rows.extend(moved);
+            // The batch is full. Lowering `end` to the cursor also ends the loop.
             if count >= BATCH_ROWS || bytes >= BATCH_BYTES {
                 end = end.min(cursor);
             }
         }
+        // The next batch reads the dropped rows again. The sort is stable, so if both sides have a key, the main row is kept.
         rows.retain(|row| key(row) <= end);
         rows.sort_by_key(|row| key(row));
         rows.dedup_by_key(|row| key(row));
@@ -119,8 +134,9 @@ impl MovedRows {
         // Amendments are numbered per owner. Some are pending if the copy's last number differs from the placement's.
         let applied = placement.verified_state(archive).await?.amended;
         if table.name == "archive_words" {
-            // A block keeps its hashes only if it is entirely within the moved rows (above `$3`, up to `$4`), and no amendment is
-            // pending (`$5`). Without hashes, a search reads the block's rows.
+            // Select the blocks that overlap the moved rows (above `$3`, up to `$4`), and cut them off at `$4`. A block keeps its
+            // hashes only if it is entirely within that range, and no amendment is pending (`$5`). Omitting hashes is safe,
+            // because a search then reads the block's rows.
             let sql = "SELECT owner, after_pos, least(last_pos, $4),
                        CASE WHEN after_pos >= $3 AND last_pos <= $4 AND $5 THEN hashes END FROM archive_words
                        WHERE owner = $1 AND after_pos > $2 AND last_pos > $3 AND after_pos < $4 ORDER BY after_pos LIMIT 50";
