@@ -30,6 +30,9 @@ fn closed_pipe() -> Result<Stdio> {
 async fn work_is_finished_although_output_is_lost() -> Result<()> {
     let server = start().await?;
     let full = || File::options().write(true).open("/dev/full");
+    // Each case has a command, its standard output, its exit code, and whether bert is enabled afterwards. He is the last
+    // argument, so his state shows that the command has finished its work. A closed pipe is not a failure, as in `eider user list
+    // | head`, but a full device is (code 1). Code 3 means "not found", because x@localhost does not exist.
     for (words, output, code, enabled) in [
         ("user disable", closed_pipe()?, 0, false),
         ("user enable", Stdio::from(full()?), 1, true),
@@ -45,7 +48,7 @@ async fn work_is_finished_although_output_is_lost() -> Result<()> {
         ensure!(shown[0]["enabled"] == enabled, "{words}");
     }
 
-    // A trace has no work to finish.
+    // A trace has no work to finish, so it exits when it cannot write. Anna's pings (`barrier`) give it something to write.
     let mut command = server.command_line()?;
     command.args(["trace", "anna@localhost"]);
     let mut trace = command.stdout(closed_pipe()?).spawn()?;
@@ -64,6 +67,7 @@ async fn all_front_ends_accept_the_usual_spellings() -> Result<()> {
     let server = start().await?;
     let mut anna = log_in(&server, "anna", "desk").await?;
     let ban = format!("room set xmpp:{ROOM}?join --outcast xmpp:Eve@far.example");
+    // Each case has a command, its standard input, and a text that its output must contain.
     for (words, input, shown) in [
         ("user add xmpp:c+d@b%C3%BCcher.example", "pencil\n", ""),
         ("user list --host XN--BCHER-KVA.example.", "", "c+d@bücher"),
@@ -78,6 +82,7 @@ async fn all_front_ends_accept_the_usual_spellings() -> Result<()> {
         ensure!(said.contains(shown), "{words}: {said}");
     }
 
+    // The token is limited to the host localhost, so it must not change an account of the other host.
     let token = server.token("app --scope all --host LOCALHOST.").await?;
     for (account, status) in [(" Bert@localhost ", 200), ("xmpp:c+d@bücher.example", 403)] {
         let arguments = json!({ "account": account, "enabled": true });
@@ -132,6 +137,7 @@ async fn control_characters_are_escaped() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn room_commands_do_all_that_they_are_asked_or_fail() -> Result<()> {
     let server = start().await?;
+    // While the server is stopped, the commands work directly on the database.
     server.terminate()?;
     for (affiliation, is_listed) in [("admin", true), ("none", false)] {
         let set = format!("room set {ROOM} --{affiliation} bert@localhost");

@@ -1,4 +1,5 @@
-//! The sources of the table. Each knows anna and the disabled dora, and can be made slow or unavailable.
+//! The account sources for the tests in `table.rs`, which try the same logins against each kind of source. Each source is one
+//! *row* of that table of tests. It knows the user anna and the disabled user dora, and can be made slow or unavailable.
 
 use std::path::PathBuf;
 
@@ -30,22 +31,22 @@ pub enum State {
     Down,
 }
 
-/// One source, with a host of its own.
+/// One account source. The server under test has a separate host for each.
 pub trait Row {
     fn host(&self) -> &'static str;
 
     /// The lines of `[hosts.source]`, and its subsection.
     fn source(&self) -> String;
 
-    /// `Slow` and `Down` are only set while it is up.
+    /// Changes the state of the source. The tests set `Slow` and `Down` only while it is `Up`.
     fn set(&mut self, state: State) -> Result<()>;
 
-    /// What a disabled user is told. Not every source can tell that from a wrong password.
+    /// The SASL answer to a disabled user's login. Some sources cannot distinguish a disabled user from a wrong password.
     fn when_disabled(&self) -> &'static str {
         "failure account-disabled"
     }
 
-    /// A SASL mechanism and its initial response.
+    /// The SASL mechanism and the initial response for a login, with right or wrong credentials.
     fn credentials(&self, user: &str, is_right: bool) -> (&'static str, Vec<u8>) {
         let password = if is_right { PASSWORD } else { "wrong" };
         ("PLAIN", format!("\0{user}\0{password}").into_bytes())
@@ -80,6 +81,7 @@ impl Ldap {
         let slapd = Slapd::start("")?;
         slapd.add_user("anna", PASSWORD)?;
         slapd.add_user("dora", PASSWORD)?;
+        // An expiry date in the past (day 1 of the Unix epoch) disables the account.
         slapd.set("dora", "shadowExpire", Some("1"))?;
         Ok(Self(slapd, State::Up))
     }
@@ -142,7 +144,7 @@ impl Row for PostgresTable {
     }
 }
 
-/// It is slow while the file is locked, and down while the file has another name.
+/// A table in an SQLite file. It is slow while the file is locked, and down while the file has another name.
 struct SqliteTable {
     lock: Option<Connection>,
     directory: Directory,
@@ -189,7 +191,9 @@ impl Row for SqliteTable {
     }
 }
 
-/// tests/sources/extauth.py. Only one copy may run, so no login succeeds until the one that hangs is replaced.
+/// The login program `tests/sources/extauth.py`. It reads the file `state` in this directory, and hangs if that says `Slow` or
+/// exits if it says `Down`. The configuration allows only one process, so a login after `Slow` succeeds only if the server has
+/// replaced the one that hangs.
 struct Program(Directory);
 
 impl Program {
@@ -214,6 +218,7 @@ impl Row for Program {
     }
 
     fn set(&mut self, state: State) -> Result<()> {
+        // The file is replaced by a rename, so that the program never reads it half written.
         let next = self.0.0.join("next");
         std::fs::write(&next, format!("{state:?}"))?;
         Ok(std::fs::rename(next, self.0.0.join("state"))?)
@@ -224,7 +229,8 @@ impl Row for Program {
     }
 }
 
-/// While it is down, it responds like a reverse proxy that has lost its route.
+/// An HTTP service that checks passwords at `/auth`, and answers lookups of users that carry the lookup token. While it is down,
+/// it answers 404, like a reverse proxy that has lost its route.
 pub struct WebService {
     port: u16,
     state: watch::Sender<State>,
@@ -299,7 +305,8 @@ impl Row for WebService {
     }
 }
 
-/// Logins use OAUTHBEARER. `oidc/` has device passwords, and tokens that are checked without the provider.
+/// An OpenID Connect provider, at which logins use OAUTHBEARER. Device passwords, and tokens that are checked without the
+/// provider, are tested in `oidc/`.
 struct Provider(OidcProvider, State);
 
 impl Row for Provider {
@@ -322,13 +329,16 @@ impl Row for Provider {
     }
 
     fn credentials(&self, user: &str, is_right: bool) -> (&'static str, Vec<u8>) {
+        // `forge` signs a token for anna, with the given claims and header fields replaced. The provider has two keys, and
+        // publishes only the one whose id (`kid`) is `first`. With `next`, it signs with the other, unpublished key.
         let forge = |changes| self.0.command("forge", changes);
         let token = match (user, is_right, self.1) {
-            // Her last token has expired, and she gets no other.
+            // A disabled user gets no new tokens, so dora has only one that has expired.
             ("dora", ..) => forge(json!({ "sub": user, "preferred_username": user, "exp": 1_000 })),
+            // The token names the published key but is signed with the other one, so its signature is wrong.
             (_, false, _) => forge(json!({ "next": true, "header": { "kid": "first" } })),
             (_, _, State::Up) => self.0.token(user, 3_600),
-            // The provider is needed only for a key that the server has not seen.
+            // The server contacts the provider only for a key that it has not seen, so only such a token runs into the outage.
             _ => forge(json!({ "next": true })),
         };
         let token = token.expect("the control port always answers");

@@ -1,8 +1,17 @@
 //! The rooms of shared groups: creates them, and gives members an affiliation and a bookmark, which they lose when they leave.
 //!
-//! An account's `GroupProgress` has its grants as JSON (`rooms`), and the number of the last change to its groups (`changed`).
-//! `group_progress_put` stores the grants with the number of the last change that has been applied. This file passes
-//! `changed - 1`, so that an interrupted update of the account is repeated.
+//! A *grant* records what a group has given one account in one room, so that only that is taken back later. An account's grants
+//! are stored as JSON in `GroupProgress::rooms`.
+//!
+//! After its groups have changed, an account is *due* for an update, which has two steps. First, the keeper (the cluster member
+//! that runs maintenance) calls `prepare_rooms` for a batch of due accounts, which changes their affiliations in bulk and renames
+//! rooms. Then the member that serves each account calls `apply_rooms`, which edits the bookmarks and changes any affiliation
+//! that the first step has not.
+//!
+//! `GroupProgress::changed` is the number of the last change to the account's groups. `group_progress_put` stores the grants
+//! together with the number of the last change that has been applied, and the account stays due while that is lower. This file
+//! stores grants in the middle of an update, so it passes `changed - 1`: an update that is interrupted afterwards is repeated.
+//! The caller of `apply_rooms` passes `changed` at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,9 +47,9 @@ struct Grant {
 /// The changes that several accounts need in one room.
 #[derive(Default)]
 struct RoomUpdate {
-    /// Bare JIDs, each with its new affiliation.
+    /// The bare JIDs of the accounts, each with its new affiliation.
     affiliations: Vec<(String, String)>,
-    /// The old and the new name of its group.
+    /// The old and the new name of the room's group, if the group was renamed.
     renamed: Option<(String, String)>,
 }
 
@@ -48,6 +57,7 @@ fn decode(progress: &GroupProgress) -> Vec<Grant> {
     serde_json::from_str(&progress.rooms).unwrap_or_default()
 }
 
+/// Finds the first of the account's groups that uses the grant's room. `None` means that the grant must be revoked.
 fn group_of<'a>(grant: &Grant, groups: &'a [SharedGroup]) -> Option<&'a SharedGroup> {
     groups.iter().find(|group| {
         group
@@ -166,6 +176,7 @@ impl SharedGroups {
                         .affiliations
                         .push(change("none"));
                 }
+                // The grant has the name that the group had at the account's last update, so the group was renamed since.
                 (Some(group), Some(old)) if group.name != *old => {
                     updates.entry(grant.room.clone()).or_default().renamed =
                         Some((old.clone(), group.name.clone()));
@@ -223,6 +234,7 @@ impl SharedGroups {
             else {
                 continue;
             };
+            // Nothing is granted if the room was destroyed, or if the account is banned from it.
             let affiliation = self.affiliation(account, room_id).await?;
             let Some(affiliation) = affiliation.filter(|one| one != "outcast") else {
                 continue;
@@ -246,6 +258,7 @@ impl SharedGroups {
                     is_missing = !list.contains_key(&room)
                 })
                 .await?;
+                // An interrupted attempt may have added the bookmark already. It then still counts as added by the group.
                 grants[at].bookmark |= is_missing;
                 self.storage
                     .group_progress_put(id, progress.changed - 1, &encode(&grants))
@@ -278,6 +291,7 @@ impl SharedGroups {
                         ..Bookmark::default()
                     });
                 }
+                // A value that differs from the one last written here was chosen by the user, and is kept.
                 if let Some(bookmark) = list.get_mut(&grant.room) {
                     if bookmark.name == grant.name {
                         bookmark.name.clone_from(&name);
@@ -295,7 +309,8 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Undoes a grant. An account that has become an admin or owner since keeps its affiliation and its bookmark.
+    /// Undoes a grant. If the group gave the affiliation and the account has since been promoted to admin or owner, the account
+    /// keeps both its affiliation and its bookmark.
     async fn revoke(&self, account: &BareJid, id: AccountId, grant: &Grant) -> Result<(), Failure> {
         let affiliation = self.affiliation(account, grant.room_id).await?;
         match affiliation.as_deref() {
@@ -312,7 +327,8 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// The account's affiliation with the room, or `None` if the room was destroyed. An unapproved request is no affiliation.
+    /// The account's affiliation with the room, or `None` if the room was destroyed. A request for membership that has not been
+    /// approved is stored as `pending`, and is returned as the affiliation `none`.
     async fn affiliation(
         &self,
         account: &BareJid,
@@ -328,6 +344,7 @@ impl SharedGroups {
         }))
     }
 
+    /// Sets one account's affiliation to `member` or `none`, and checks the result in the room's list of members.
     async fn affiliate(
         &self,
         account: &BareJid,

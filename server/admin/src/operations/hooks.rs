@@ -1,4 +1,8 @@
-//! Operations on hooks.
+//! The operations that list, add, adopt, remove and test hooks. A *hook* is a program outside the server that is notified of
+//! events, or asked to allow actions. This file declares the operations, and `registry` does most of the work.
+//!
+//! Events about stored changes wait in the database, and in a cluster only one member, the keeper, sends them. Removing a hook
+//! deletes these events, and that operation runs on the keeper. The others run on the member that received the request.
 
 pub mod registry;
 

@@ -1,8 +1,15 @@
 //! XEP-0198 §5: a disconnected session waits for its client, and is resumed on a new stream.
 //!
-//! `h` is the number of stanzas that one side has handled. A new stream either comes from a client that `Asked` to resume, or
-//! was `Carried` along, still connected, when the session moved from another cluster member. After a failover, the session is
-//! restored from its *mirror*, a backup that may lack the latest stanzas.
+//! `h` is the number of stanzas that one side has handled. On resumption each side reports its `h`, and the other resends the
+//! rest.
+//!
+//! A new stream either comes from a client that `Asked` to resume, or was `Carried` along, still connected, when the session
+//! moved from another cluster member. It waits in `pending_resume` until the session has handled the stanzas that it has already
+//! read.
+//!
+//! A resumption promises the client that nothing was lost, so the session ends instead in two cases. First, after a failover the
+//! session is restored from its *mirror*, a backup that may lack the latest stanzas, and the client's `h` may show that it has
+//! received such stanzas. Second, the session may have a *gap*: it has missed stanzas that nothing will send again.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, UNIX_EPOCH};
@@ -28,6 +35,7 @@ impl Session {
     /// Detaches and returns the stream, while the session continues. Returns `None` if there is no stream.
     pub(super) fn detach(&mut self) -> Option<Box<ClientStream>> {
         let mut stream = self.stream.take()?;
+        // The next stream continues this traffic meter, so that resuming does not reset the client's traffic limit.
         self.meter = Some(Box::new(stream.meter().clone()));
         self.parts.metrics.sessions_waiting.inc();
         // XEP-0352 §5: a resumed client is active until it reports otherwise.
@@ -50,13 +58,15 @@ impl Session {
             return;
         }
         let since = eider_base::clock::now().duration_since(UNIX_EPOCH);
+        // A restored session may have been disconnected for `prior_wait` before it was restored. That time counts as waiting.
         let since = since.unwrap_or_default().saturating_sub(self.prior_wait);
         self.set_waiting(since.as_secs(), (since + self.resume_time()).as_secs());
         self.note_waiting_changed();
         self.wake_at(self.waiting_deadline(now));
     }
 
-    /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
+    /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that the server's `h` includes all
+    /// stanzas that were read from the previous stream.
     pub(super) fn attach_pending_stream(&mut self) -> Progress {
         let Some(resume) = self.pending_resume.take() else {
             return Progress::None;
@@ -97,19 +107,23 @@ impl Session {
         inline: Option<Box<Inline>>,
         failed: oneshot::Sender<ClientStream>,
     ) {
+        // The server may not have noticed yet that the previous stream is broken. That stream is closed now.
         if let Some(earlier) = self.detach() {
             tasks::spawn(bind::superseded(*earlier));
         }
         let Some(sm) = self.sm.as_mut() else {
             return drop(failed.send(stream));
         };
+        // `paid` has the archive positions of the stored messages that `h` acknowledges. They need not be delivered again. The
+        // call fails if `h` counts more stanzas than were sent.
         let paid = match sm.acknowledge(h) {
             Ok(paid) => paid,
             Err(error) => {
+                // If the session had a stream until just now, its resumption timeout has not been started yet.
                 if self.detached_at.is_none() {
                     self.start_waiting();
                 }
-                // A SASL2 login goes on to bind a resource.
+                // A SASL2 login gets its stream back, and goes on to bind a resource. Any other stream is closed with an error.
                 if inline.is_some() {
                     return drop(failed.send(stream));
                 }
@@ -128,6 +142,8 @@ impl Session {
             None => resumed.to_xml(),
         };
         stream.send(answer.as_bytes());
+        // Resent messages and presence get a `<delay/>` with their original time. Bytes that cannot be parsed are sent as they
+        // are.
         for sent in sm.unacknowledged() {
             match sent.delayed(self.handle.bare.domain()) {
                 Some(stanza) => deliver::write(&mut stream, &self.handle, &stanza),
@@ -145,6 +161,7 @@ impl Session {
 
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut stream: ClientStream, id: &str) {
+        // After a failover, the client may resend messages that were stored but not counted, so this starts duplicate detection.
         self.recover_after_failover(id);
         self.handle.set_peer(Some(stream.peer.ip()));
         if let Some(earlier) = self.meter.take() {
@@ -158,7 +175,10 @@ impl Session {
         self.acks_due = 0;
         self.parts.metrics.sessions_waiting.dec();
         self.prior_wait = Duration::ZERO;
-        // End the hibernation and clear the waiting times. Then update the mirror, and the state that push notifications use.
+        // The session has a stream again, so `watch_sleep` ends any hibernation (the long wait of a device with push
+        // notifications). The zeros clear the start and the end of the wait. `note_waiting_changed` schedules an update of the
+        // mirror, and `note_progress` publishes how far the client has acknowledged, from which push notifications infer whether
+        // it is reachable.
         self.watch_sleep();
         self.set_waiting(0, 0);
         self.note_waiting_changed();

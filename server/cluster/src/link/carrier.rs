@@ -5,6 +5,14 @@
 //!
 //! That first frame is a *hello*. It also names the link: `own` is the sender's number for its end, and `peer` is the number that
 //! it remembers for the other end, or 0 for a new link. A link resumes only if both hellos name the same two ends.
+//!
+//! For each connection, the caller either creates a `Carrier` or, if it has kept one from the previous connection, calls
+//! `handshake` on that. It then calls `run`. A new carrier has nothing to resend, so it skips the handshake: `run` sends its
+//! hello, and reads the peer's hello among the other frames. Hellos and confirmations are *control frames*, which are neither
+//! counted nor resent.
+//!
+//! All other frames belong to *wires*, the byte streams that share the link. A write is expensive, so frames are first queued on
+//! the connection and then flushed together. `Pace` decides when.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,12 +44,13 @@ struct ResumeState {
     peer: Option<u64>,
     /// Frames that were sent but not confirmed yet.
     unconfirmed_frames: VecDeque<Frame>,
-    /// The number of sent frames that the peer has confirmed.
+    /// The number of sent frames that the peer has confirmed. Like `received`, it counts over all connections of the link.
     confirmed: u64,
     received: u64,
 }
 
 impl ResumeState {
+    /// Forgets the frames that have arrived. `received` is the total that the peer reports.
     fn confirm(&mut self, received: u64) {
         let newly =
             (received.saturating_sub(self.confirmed) as usize).min(self.unconfirmed_frames.len());
@@ -58,7 +67,7 @@ pub struct Carrier {
     /// Distinguishes this link from earlier ones to the same run. Starts at 1.
     number: u64,
     state: Mutex<ResumeState>,
-    /// The hello has already been sent on the next connection.
+    /// Whether `handshake` has already sent the hello on the connection that `run` gets next.
     has_sent_hello: bool,
 }
 
@@ -81,13 +90,13 @@ impl Carrier {
         &self.link
     }
 
-    /// Whether the link can resume on another connection.
+    /// Whether the link can resume on another connection. That needs the peer's number, and so the peer's hello.
     pub fn can_resume(&self) -> bool {
         self.state.lock().peer.is_some()
     }
 
     /// Exchanges hellos on a new connection. Returns this carrier if the peer has kept its end too, or if the connection breaks
-    /// meanwhile. Otherwise returns the carrier of a new link with this number.
+    /// meanwhile. Otherwise returns the carrier of a new link, whose end has the number `number`.
     pub async fn handshake(mut self, channel: &mut Channel, number: u64) -> Carrier {
         let (peer, received) = {
             let state = self.state.lock();
@@ -117,7 +126,7 @@ impl Carrier {
             }
             // The peer has given up the old link, and this hello already starts the new one.
             Some(ControlFrame::Hello { own, peer: 0, .. }) => Some(own),
-            // The peer sees the same mismatch, and sends the hello of a new link next.
+            // The peer tries to resume another link. It sees the same mismatch, and sends the hello of a new link next.
             _ => None,
         };
         let new = Carrier::new(self.link.peer, number, self.opened.clone());
@@ -185,6 +194,8 @@ impl Connection<'_> {
                 Ok(queued) => Some(queued),
                 Err(_) => self.flush_and_wait(&mut pace, outgoing).await,
             };
+            // A `Now` frame makes the next flush urgent. A `Soon` frame may wait briefly, to share the write of an urgent one.
+            // `Flush` has no frame of its own, and ends that wait.
             match queued {
                 None => return Ok(()),
                 Some(Queued::Flush) => pace.hurry(),
@@ -200,7 +211,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Waits for the next item, and writes the queued frames when they are due.
+    /// Waits for the next item of the queue, and meanwhile flushes the connection when `pace` says so. If an item arrives before
+    /// the flush, it is returned at once, so that its frame shares the write. Returns `None` if the queue is closed.
     async fn flush_and_wait(
         &self,
         pace: &mut Pace,
@@ -281,7 +293,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Counts a received frame. Returns the total if the peer expects confirmations, which its hello shows.
+    /// Counts a received frame, and returns the total to confirm. Returns `None` as long as the peer has sent no hello for this
+    /// link, so that such a peer gets no confirmations.
     fn count_received(&self) -> Option<u64> {
         let mut state = self.state.lock();
         state.received += 1;

@@ -1,6 +1,20 @@
-//! The messages that cluster members send each other: number, fields, reply and route of each. A *run* is one process of a
-//! member. An account's or room's *home* is the run that serves it. A *mirror* is a session's copy on the member that would take
-//! over.
+//! The messages that cluster members send each other: the number, fields, reply and route of each.
+//!
+//! A *run* is one process of a member. Accounts and rooms are hashed into *slots*, and their *home* is the run that serves their
+//! slot. A session's *key* identifies it within the cluster, and a *remote session* stands in for it on other members. A *mirror*
+//! is a session's copy on the *successor*, the member that would take over. A *position* numbers a row of an account's or a
+//! room's archive.
+//!
+//! Each entry has the form `number => Name { fields } -> Reply`. The reply `()` only acknowledges the message, `Json<T>` carries
+//! a value, and `Verdict` says whether a stanza was accepted.
+//!
+//! The optional `route` does not choose the receiving member, but says how the message is ordered. `Route::by` and
+//! `Route::by_name` name its *sender*: the receiver handles the messages of one sender one after the other, and a message without
+//! a sender at once. A sender that is an account or a room is also the *author*. An author's messages are flushed before its slot
+//! moves, so that those from its next home cannot overtake them. `without_author` is for a message that does not come from its
+//! sender's home. `to` names the addressee for the traffic statistics. `without_timeout` is for a message whose loss nothing else
+//! would repair. `is_from_stream` gives the stanzas from remote servers and components a separate queue, which may wait for other
+//! members.
 //!
 //! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
 //! released message never change, and a number is never reused. `docs/develop/recipes.md` describes how to add a message.
@@ -40,12 +54,16 @@ pub struct SessionDescriptor {
 
 /// Marks a message as a possible duplicate, which the receiver must compare with the stored messages.
 ///
+/// A doubt has one of three causes: a client may be resending, a stream from a remote server may be resending, or a member has
+/// repeated a peer message after a failover.
+///
 /// `since` is the earliest time at which the original can have been sent. `failed` lists the sessions that the sender's client
-/// could not resume, each as the digest of its JID and its start time.
+/// could not resume, each as the digest of its JID and its start time. For a repeated peer message, it lists the sender with the
+/// time `since`. If a remote server's stream is the cause, it is empty.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Doubt {
-    /// The key of the session whose client may be resending. The values 0 and 1 mean that no session is involved; see `BY_STREAM`
-    /// and `BY_STREAMS` in `sessions/resends/federation.rs`.
+    /// The key of the session whose client may be resending. The values 0 and 1 mean that no session is involved: 1 stands for
+    /// several streams from a remote server, and 0 for one stream or a repeated peer message.
     pub by: u64,
     pub since: i64,
     pub failed: Vec<(u64, i64)>,
@@ -155,7 +173,8 @@ protocol::messages! {
         to: BareJid,
         /// The clients of `from` are shown as unavailable.
         gone: bool,
-        /// A subscription has changed.
+        /// A change of the subscription caused this message. Before it shows presence, the receiver then checks that `to` is
+        /// still subscribed, because a cancellation can overtake a delayed approval.
         is_news: bool,
     } -> ();
 
@@ -170,7 +189,7 @@ protocol::messages! {
         is_pep: bool,
     } -> (), route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
 
-    /// The viewer may now see more of an account, so its clients get that account's last items.
+    /// The viewer may now see more of an account's PEP nodes, so the viewer's clients get the last published items.
     12 => LastItems { viewer: BareJid, account: BareJid } -> ();
 
     /// Asks a room to continue after the session or the room has moved to another home. The session is the occupant `address`, and
@@ -178,7 +197,7 @@ protocol::messages! {
     13 => Back { who: SessionDescriptor, address: Jid, position: i64 } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
 
-    /// A session has become inactive, or wants all traffic of a room again.
+    /// Tells a room that a session has become inactive, or wants all of its traffic again. `who.is_awake` says which.
     14 => Awake { who: SessionDescriptor, room: BareJid } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
 
@@ -263,13 +282,13 @@ protocol::messages! {
     /// The session no longer needs this mirror.
     35 => Unmirror { key: u64 } -> ();
 
-    /// These slots were closed for a move, and stay where they were.
+    /// These slots were closed for a move that did not take place. They are open again at the same home.
     36 => Reopened { slots: Slots } -> ();
 
     /// A stanza from a room did not reach an occupant on a remote server or a component.
     37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().without_timeout();
 
-    /// Answered once the queue to this domain is half empty.
+    /// The receiver delays its reply until its queue to this remote domain is half empty, which slows down a busy sender.
     38 => HalfEmpty { domain: String } -> ();
 
     /// An anonymous session, for whichever run gets its slot.
@@ -370,7 +389,9 @@ protocol::messages! {
     /// A pubsub node whose home is the receiving run may have new notifications in the database.
     63 => NoticesPending {} -> ();
 
-    /// Like [`Mirror`], with a serial number for each stanza that may be repeated. An empty stanza is the one with its number.
+    /// Like [`Mirror`], but a stanza that many sessions get, for example from a room, is transferred only once. `serials` has one
+    /// entry for each stanza in `news.sent`. If that is a number, the receiver remembers the stanza under it. If the stanza is
+    /// empty, the receiver instead uses the one that it remembers under that number.
     64 => MirrorShared { news: MirrorUpdate, serials: Vec<Option<u64>> } -> ();
 
     /// A host's shared groups, or the names of their members, have changed in the database.

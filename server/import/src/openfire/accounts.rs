@@ -1,4 +1,8 @@
 //! Reads Openfire's accounts with their credentials, vCards, private XML and last activity.
+//!
+//! The dump is read twice, and each method that takes a `Row` handles that row in the second pass. The first pass has saved the
+//! rows of some other tables in `held`, where `with_key` looks them up. `LOOKUPS` in `tables.rs` defines the key and the values
+//! of each such table.
 
 use eider_xmpp::{Element, ns};
 
@@ -8,6 +12,7 @@ use crate::record::{Account, Keys, Kind, Record};
 use crate::values;
 
 impl Reader<'_> {
+    /// Reads a row of `ofUser`. Emits the account, and a profile if the row has a name or an email address.
     pub(super) fn account(&mut self, row: &Row) -> Outcome {
         let owner = self.user(row)?;
         let password = match optional(row, "encryptedpassword")? {
@@ -18,12 +23,14 @@ impl Reader<'_> {
                 .filter(|text| !text.is_empty()),
         };
         let mut keys = Vec::new();
-        // Prefer the password: if an administrator has reset it by SQL, the keys are outdated.
+        // The SCRAM keys are used only if there is no readable password. If an administrator has reset the password by SQL, the
+        // keys are outdated.
         if password.is_none() {
             let [stored, server, salt, iterations] =
                 ["storedkey", "serverkey", "salt", "iterations"]
                     .map(|column| optional(row, column));
             keys.extend(scram([stored?, server?, salt?, iterations?]));
+            // `ofUserScram` can have more keys, one row for each mechanism. Its saved values are the same four columns.
             let held = self.held.with_key("ofuserscram", &owner.name)?;
             keys.extend(held.iter().filter_map(|row| scram(row.values())));
             if keys.is_empty() {
@@ -48,7 +55,7 @@ impl Reader<'_> {
         if name.is_none() && email.is_none() {
             return Ok(());
         }
-        // The fields are in the order of an export, so that a second import finds them unchanged.
+        // The JSON is written by hand to have the field order of Eider's export, so that a second import finds it unchanged.
         let [name, email] = [name, email].map(serde_json::Value::from);
         let value = format!(r#"{{"name":{name},"email":{email},"phone":null,"photo":null}}"#);
         self.emit(
@@ -60,7 +67,10 @@ impl Reader<'_> {
         )
     }
 
+    /// Whether the account was locked out when the dump was written. Only that state is imported, so a lockout that starts or
+    /// ends later causes a warning.
     fn is_locked_out(&mut self, name: &str) -> Result<bool, Failure> {
+        // The key is the user name and the flag's name, joined by a line break. The values are the optional start and end time.
         let flags = self
             .held
             .with_key("ofuserflag", &format!("{name}\nlockout"))?;
@@ -68,6 +78,7 @@ impl Reader<'_> {
             return Ok(false);
         };
         let [start, end] = flag.values().map(values::integer);
+        // `dumped_at` is the dump file's modification time in microseconds, and Openfire's times are in milliseconds.
         let now = self.dumped_at / 1000;
         if end.is_some_and(|end| end <= now) {
             return Ok(false);
@@ -121,6 +132,8 @@ pub(super) fn private(element: &Element) -> Record {
     }
 }
 
+/// Decodes one set of SCRAM keys. The length of a key shows its hash function, which must be the same for both keys. Returns
+/// `None` if a value is missing or invalid.
 fn scram([stored, server, salt, iterations]: [&str; 4]) -> Option<Keys> {
     let (hash, stored_key) = values::key(stored)?;
     Some(Keys {

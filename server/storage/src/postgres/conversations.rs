@@ -1,7 +1,13 @@
-//! Conversation lists on PostgreSQL.
+//! Conversation lists on PostgreSQL: reads the newest messages of many conversations at once, and stores each account's cached
+//! list.
 //!
-//! A `Window` selects the newest rows of one archive between two positions, optionally with one peer. The rows up to an archive's
-//! `moved_up_to` are in an archive database. For past months, `archive_span` has each archive's range of positions.
+//! An archive's *owner* is an account or a room, and a *position* numbers its rows. A `Window` selects the newest rows of one
+//! archive between two exclusive positions, optionally only those with one peer. An archive's *head* is the few values that
+//! change when it gains or loses rows.
+//!
+//! The table `archive` has a partition for each month. The months before `closed_below` are *closed*: `archive_span` has each
+//! owner's range of positions in them, for each peer and, under the empty peer, in total. Older rows can also have left this
+//! database: those up to the owner's `moved_up_to` (in `archive_placement`) are in an archive database.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -15,7 +21,8 @@ use crate::{
 
 /// A window with a larger stanza is read by its own query, which limits the total size.
 const BATCHED_STANZA_BYTES: u32 = 16 * 1024;
-/// The newest position in the archive of `o.owner`, or 0. For many owners, this costs a tenth as much as `archive_newest`.
+/// SQL for the newest position in the archive of `o.owner`, or 0. The three subqueries cover the open months, the closed months
+/// and the moved rows. For many owners, this costs a tenth as much as the SQL function `archive_newest`.
 pub(super) const LAST_POSITION: &str = "greatest(0,
     (SELECT max(pos) FROM archive WHERE owner = o.owner AND month >= (SELECT closed_below FROM archive_months)),
     (SELECT max(last_pos) FROM archive_span WHERE owner = o.owner AND peer = ''),
@@ -25,8 +32,14 @@ impl Postgres {
     /// Reads all windows in one statement. Returns `None` for a window that needs its own query: one with a large stanza, or one
     /// whose rows can only be in an archive database.
     async fn batched_rows(&self, windows: &[Window]) -> Result<Vec<Option<ArchivePage>>, Error> {
-        // Column 6 is the stanza, or null if it is too large or the window has no row here. Column 8 is the window's number,
-        // counted from 1. Column 9 says whether the window reaches into an archive database.
+        // `w` has one row for each window, and `p` says up to which position its owner's rows have moved. `archive_scan` reads
+        // the window's rows above that position, backward (`true`) and only those with the flag 1, which means visible to
+        // queries. A window without such rows yields one row with nulls from `a` if it reaches into an archive database, and
+        // otherwise nothing.
+        //
+        // Columns 0 to 7 are those that `archived_row` reads. Column 6 is the stanza, or null if it is too large or the window
+        // has no row here. Column 8 is the window's number, counted from 1. Column 9 says whether the window reaches into an
+        // archive database.
         let sql = format!(
             "SELECT a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource,
              CASE WHEN {SIZE} <= {BATCHED_STANZA_BYTES} THEN stanza END, a.unpacked_size, w.number,
@@ -61,6 +74,8 @@ impl Postgres {
                 page.complete = !get::<bool>(row, 9)?;
             }
         }
+        // A page is `complete` if its window has no older rows. That is certain only if the window does not reach into an archive
+        // database (checked above), and the page has fewer rows than the limit. Pages are always in ascending order.
         for (page, window) in pages.iter_mut().zip(windows) {
             if let Some(page) = page {
                 page.rows.sort_by_key(|row| row.pos);
@@ -73,6 +88,8 @@ impl Postgres {
 
 #[async_trait]
 impl Conversations for Postgres {
+    /// Reads three values for each owner: the newest position, the *floor* above which no row has been deleted, and the position
+    /// that the next imported row will get (0 if nothing was imported).
     async fn conversation_heads(&self, owners: &[AccountId]) -> Result<Vec<ArchiveHead>, Error> {
         let sql = format!(
             "SELECT o.owner, {LAST_POSITION}, o.pos_floor, coalesce((SELECT next_pos FROM imported_owner WHERE owner = o.owner), 0)
@@ -99,6 +116,7 @@ impl Conversations for Postgres {
             if let Some(page) = page {
                 pages.push(page);
             } else {
+                // This query also reads the archive database, but leaves its rows out if it is unavailable.
                 let (filter, request) = window.query();
                 pages.push(
                     self.archive_query_available(window.owner, &filter, &request)
@@ -115,6 +133,7 @@ impl Conversations for Postgres {
     }
 
     async fn conversation_cache_put(&self, account: AccountId, list: &[u8]) -> Result<(), Error> {
+        // Selecting from `account` makes this do nothing if the account has been removed.
         let sql = "INSERT INTO conversation_cache (account, list) SELECT id, $2 FROM account WHERE id = $1
                    ON CONFLICT (account) DO UPDATE SET list = $2";
         let statement = sqlx::query(sql).bind(account.0).bind(list);

@@ -1,6 +1,11 @@
-//! Rosters on either engine.
+//! Tests rosters and pending subscription requests on both database engines.
 //!
-//! The last argument of `roster_put` limits the number of items, and that of `pending_put` the pending subscription requests.
+//! Each change to a roster gets a higher *version*, which is taken from the clock. `roster_changes` returns the changes after a
+//! version, with each item once. It returns `None` if the version is unknown or too old, and a client would then get the whole
+//! roster.
+//!
+//! `Expect` is the precondition of `roster_put`, and its last argument limits the number of items. The last argument of
+//! `pending_put` limits the number of pending requests.
 
 use eider_storage::{Error, Expect, PendingRequest, RosterChange, RosterItem, Subscription};
 
@@ -72,6 +77,7 @@ pub async fn roster_versions(bench: &mut Bench) {
     let newest = put("c0").await;
     assert_eq!(since(newest).await, Some(vec![]));
     assert_eq!(since(newest + 1).await, None);
+    // Versions are times, so the number before the first one is not a version. The new, empty roster had the version 0.
     assert_eq!(since(added[0] - 1).await, None, "was never issued");
     assert_eq!(since(0).await.unwrap().len(), 5);
     let changes = since(added[3]).await.unwrap();
@@ -132,6 +138,7 @@ pub async fn roster_expectations(bench: &mut Bench) {
     }
     assert_eq!(won, 1);
     conflict(
+        // This account does not exist.
         s.roster_put(AccountId(alice.0 + 999), &bob, Expect::Any, 10)
             .await,
     );
@@ -156,11 +163,13 @@ pub async fn pending_requests(bench: &mut Bench) {
             .unwrap()
     );
     assert!(
+        // A third sender exceeds the limit.
         !s.pending_put(alice, &request("c@example.org", 3), 2)
             .await
             .unwrap()
     );
     assert!(
+        // A second request from the same sender replaces the first, so the limit allows it.
         s.pending_put(alice, &request("b@example.org", 4), 2)
             .await
             .unwrap()
@@ -176,6 +185,7 @@ pub async fn pending_requests(bench: &mut Bench) {
     assert!(s.pending_remove(alice, "a@example.org").await.unwrap());
     assert!(!s.pending_remove(alice, "a@example.org").await.unwrap());
     assert!(
+        // This account does not exist.
         !s.pending_put(AccountId(alice.0 + 99), &request("b@example.org", 1), 2)
             .await
             .unwrap()
