@@ -1,4 +1,9 @@
-//! `tests/run --server`, with Eider as the user's server.
+//! Tests the protocol comparison, `tests/run --server`, with Eider in the place of the server that a user would name.
+//!
+//! That command runs (*plays*) protocol scripts against any XMPP server, with accounts that the user provides, and writes an HTML
+//! page with the outcome and the transcript of each *case*, which is a script or one row of it. The server may be in real use, so
+//! a case is `LeftOut` unless `tests/scripts/compare.toml` lists it as harmless and none of its steps looks risky. A case is
+//! `NotApplicable` if it needs something that is not available, such as more accounts or control over the server.
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine;
@@ -13,7 +18,8 @@ use std::process::Command;
 
 const PASSWORD: &str = "un&mistakable";
 
-/// Runs the command. If it fails, the error is its output.
+/// Runs the command in the server's directory. An argument that is not an option selects scripts by name. If the command fails,
+/// the error is its output.
 fn compare_with(server: &Server, arguments: &[&str]) -> Result<()> {
     let output = Command::new(env!("CARGO_BIN_EXE_compare"))
         .args(["--server=localhost", "--timeout=60"])
@@ -40,13 +46,14 @@ async fn two_runs_share_accounts_and_a_page() -> Result<()> {
         .await?;
     let accounts = format!("one {PASSWORD}\r\ntwo@localhost {PASSWORD}\n");
     std::fs::write(server.directory.join("accounts"), accounts)?;
+    // The server's certificate is from a test CA, so the command must fail, and name the option that makes it trust the CA.
     let untrusted = compare_with(&server, &["xep-0199"]).unwrap_err();
     assert!(
         format!("{untrusted:#}").contains("--ca-file"),
         "{untrusted:#}"
     );
 
-    // These leave contacts, a block list, archived messages and a room, which the second run must not meet.
+    // These scripts leave contacts, a block list, archived messages and a room. They must not disturb the second run.
     let played = ["xep-0191", "xep-0059", "xep-0045-talk"];
     let path = server.directory.join("page.html");
     let trust = format!("--ca-file={}", server.authority.display());
@@ -54,6 +61,7 @@ async fn two_runs_share_accounts_and_a_page() -> Result<()> {
     let mut arguments = vec![trust.as_str(), "xep-0077", "reload"];
     arguments.extend(played);
     compare_with(&server, &arguments)?;
+    // With `--beside`, the second run's page also shows the first run.
     arguments.push(&beside);
     compare_with(&server, &arguments)?;
     let reports = page::read(&path)?;
@@ -63,16 +71,23 @@ async fn two_runs_share_accounts_and_a_page() -> Result<()> {
             let case = case(report, name)?;
             assert_eq!(case.outcome, Outcome::Passed, "{name}: {}", case.reason);
         }
+        // `xep-0077` changes passwords and removes accounts, and `reload` changes the server's configuration. `xep-0191-rooms`
+        // was selected along with `xep-0191`, but only two accounts were provided.
         assert_eq!(case(report, "xep-0077")?.outcome, Outcome::LeftOut);
         assert_eq!(case(report, "reload")?.outcome, Outcome::NotApplicable);
         assert_eq!(case(report, "xep-0191-rooms")?.reason, "Needs 3 accounts.");
     }
+    // `psst` is the text of a message in `xep-0045-talk`. The page stores its transcripts compressed, so the text must appear
+    // only in the decoded reports. They must not contain the password, whose end is `mistakable` however the `&` is escaped, nor
+    // its SASL encoding. Nor may they contain `bad-request`, because the scripts' invalid requests must not have been sent.
     assert!(!std::fs::read_to_string(&path)?.contains("<body>psst"));
     let text = serde_json::to_string(&reports)?;
     assert!(text.contains("mechanism='PLAIN'>[removed]") && text.contains("<body>psst"));
     assert!(!text.contains("mistakable") && !text.contains("bad-request"));
     assert!(!text.contains(&BASE64.encode(format!("\0one\0{PASSWORD}"))));
 
+    // The command deletes the accounts' data. It must refuse an account that looks real, because it has a contact that is not one
+    // of the provided accounts.
     let mut two = Client::log_in(Transport::Direct, &server, ("two", PASSWORD), "desk").await?;
     let contact = "<query xmlns='jabber:iq:roster'><item jid='anna@localhost'/></query>";
     two.ask("set", "add", contact).await?;
@@ -91,6 +106,7 @@ fn only_scripts_known_to_be_harmless_are_played() -> Result<()> {
             "compare.toml lists {name}, which does not exist"
         );
     }
+    // Whether a script of this name is played, if its client `a/r` logs in and then does `step` with the XML in `block`.
     let is_played = |name: &str, step: &str, block: &str| -> Result<bool> {
         let scripts = parse::parse(name, &format!("a/r logs in\na/r {step}\n    {block}\n"))?;
         Ok(rules.excludes(&scripts[0]).is_none())
@@ -98,6 +114,8 @@ fn only_scripts_known_to_be_harmless_are_played() -> Result<()> {
     let message = "<message to='{a}'/>";
     assert!(is_played("xep-0199", "sends", message)?);
     assert!(!is_played("xep-0199-new", "sends", message)?);
+    // Even in a script that is listed as harmless, each of these steps must exclude it: a flood, sending byte by byte, provoking
+    // an error for invalid input, malformed XML, a huge stanza, writing to two strangers, and removing the account.
     for (step, block) in [
         ("sends 1000 times", message),
         ("trickles", message),
@@ -119,6 +137,8 @@ fn only_scripts_known_to_be_harmless_are_played() -> Result<()> {
     Ok(())
 }
 
+/// Another server may add elements and attributes to an expected stanza, unless they change its meaning or reveal something. It
+/// may not omit a required one. The strict comparison, which Eider's own tests use, rejects every one of these stanzas.
 #[test]
 fn harmless_additions_are_no_failures() -> Result<()> {
     let tolerance = Rules::load()?.tolerance;

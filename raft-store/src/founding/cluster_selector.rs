@@ -3,6 +3,14 @@
 //! The founding record is one row, stored outside the Raft log, that names the cluster and the member that may found (create)
 //! it. To *claim* the row is to try to insert it. To *greet* an address is to connect and exchange hello messages, in which each
 //! member reports its cluster and its last log entry.
+//!
+//! The pure function `decide` chooses each step, and this file does the I/O for it. A member whose log has data resumes that
+//! log's cluster. A member with an empty log joins the cluster that its peers run. It founds one only if it has tried every
+//! address, no peer has a cluster, and a claim has confirmed that the row names it as the founder. A read of the row is not
+//! enough for that, because reads may be stale. Founding therefore takes two rounds: the first claims the row, and the second
+//! decides on the result.
+//!
+//! The *identity file* in the member's directory holds the member's id and the cluster that it has chosen.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -105,6 +113,8 @@ impl ClusterSelector {
                     return Ok(self.report_selection(Selection::Join(cluster)));
                 }
                 Decision::Claim(uuid) => {
+                    // `uuid` is set if this member has tried to found a cluster before. The id is saved before the claim, so that
+                    // a retry uses the same one, also after a crash.
                     let uuid = uuid.unwrap_or_else(|| mint(&*self.parts.random));
                     self.save_cluster(uuid, true).await?;
                     match self.claim(uuid).await {
@@ -145,6 +155,7 @@ impl ClusterSelector {
         selection
     }
 
+    /// Reads the row, which may be stale. Returns `Unknown` after an error or a timeout.
     async fn read(&self) -> Row {
         let read = timeout(
             self.parts.clock.wait(RECORD_TIMEOUT),
@@ -161,7 +172,8 @@ impl ClusterSelector {
         }
     }
 
-    /// Tries to insert this member's row. After `Unknown`, the row may or may not exist.
+    /// Tries to insert this member's row, and returns the row that the record then has, whoever wrote it. Unlike the result of a
+    /// read, that row is certainly current (`Confirmed`). After `Unknown`, the row may or may not exist.
     async fn claim(&self, uuid: ClusterId) -> Row {
         let founder = self.identity.member;
         let own = Founding { uuid, founder };
@@ -177,7 +189,8 @@ impl ClusterSelector {
         }
     }
 
-    /// Returns the clusters for which peers have log entries, and whether every address was tried without a refusal.
+    /// Returns the clusters for which peers have log entries, and whether every address was tried without a refusal. An
+    /// unreachable address counts as tried. A member whose own log has data asks nobody, because that log determines its cluster.
     async fn query_peers(&self, started_at: Duration) -> (BTreeSet<ClusterId>, bool) {
         if !self.log_empty {
             return (BTreeSet::new(), false);
@@ -215,6 +228,7 @@ impl ClusterSelector {
             }
         }
         self.tracker.auth_failed_at(auth_failed_at);
+        // More peers may have connected during the greetings.
         peer_clusters.extend(self.connected_clusters());
         let waited = self.parts.clock.now().saturating_sub(started_at);
         (

@@ -56,6 +56,7 @@ pub fn element(xml: &str, namespace: &str) -> Result<Element, Failure> {
 /// # Errors
 /// If there is no such account, it is disabled, or the query fails.
 pub async fn account(context: &Context, text: &str) -> Result<BareJid, Failure> {
+    // This is called for its side effect: it creates an account that only the host's account source knows so far.
     any_account(context, text).await?;
     context
         .commands
@@ -74,7 +75,7 @@ pub async fn any_account(context: &Context, text: &str) -> Result<BareJid, Failu
     Ok(address(&account.jid())?.bare())
 }
 
-/// Sends a stanza, and waits until it is stored or answered.
+/// Sends a stanza from the account `sender`, and waits until it is stored or answered.
 ///
 /// # Errors
 /// If the stanza is too large or is refused.
@@ -82,7 +83,8 @@ pub async fn send(context: &Context, sender: &BareJid, stanza: Element) -> Resul
     send_again(context, sender, stanza, None).await
 }
 
-/// Like [`send`]. If `repeated` is set, an account may have sent the same message since that time, and a duplicate is dropped.
+/// Like [`send`], for a message that may be a retry. If `repeated` is set, an earlier attempt may have sent the same message at
+/// or after that time. If it did, the message is not sent a second time.
 ///
 /// # Errors
 /// If the stanza is too large or is refused.
@@ -102,6 +104,9 @@ pub async fn send_again(
     sent.map_err(|error| {
         let kind = match error.condition {
             StanzaCondition::ItemNotFound => FailureKind::NotFound,
+            // Two errors mean that the stanza may have taken effect: another member has not confirmed it (`unconfirmed`), or the
+            // outcome of a commit is not known (the text `UNKNOWN`). Both have the condition `resource-constraint`, like a
+            // certain failure, so they are recognised by their texts, and before the next arm.
             _ if error == unconfirmed() || error.to_string().contains(UNKNOWN) => {
                 FailureKind::OutcomeUnknown
             }

@@ -1,7 +1,20 @@
 //! Loads a room from the database and readmits its stored occupants, or creates the room on the first join (XEP-0045 §10.1).
 //!
-//! In a cluster, an *absent* occupant has a placeholder instead of a session (`lost_since` is set), until the session rejoins or
-//! a grace period expires. A *step* is the sequence number of a broadcast.
+//! A room's occupants outlive its state in memory as a list of `RoomOccupant` entries. After a restart, or a move to another
+//! cluster member, that list comes from the database. If this task has itself discarded the room's state, after a panic or a
+//! write with an unknown outcome, it has *kept* the list in `RoomState::Unloaded`, and the occupants' sessions in
+//! `sessions_to_readmit`. Loading *readmits* each listed client whose session it finds, without a new join, and announces that
+//! the others have left. A client that is listed without presence is never readmitted; only its departure is announced.
+//!
+//! In a cluster, the room cannot look up sessions on other members. Each session instead records its *seat*, which is its address
+//! in the room and the last message that it received, and *rejoins* by reporting that to the room. Until it does, or a grace
+//! period expires, the occupant is *absent*: it has a placeholder instead of a session, whose `lost_since` is set.
+//!
+//! A readmitted client is sent what it has missed. A *position* identifies a message in the room's archive. A *step* is the
+//! sequence number of a broadcast, archived or not. Steps exist only in memory, and begin at 0 with each load. Loading adds steps
+//! that describe the room's current state, so a client that is sent all steps after 0 learns who is there.
+//!
+//! Most functions return `Effects`: the stanzas to send and other actions, which the task carries out afterwards.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -40,7 +53,8 @@ const HISTORY_BYTES: u64 = 1 << 20;
 /// Further rows read at once if the newest do not fill the history.
 const HISTORY_PAGE_ROWS: u32 = 200;
 
-/// Fills a room's history from the end of its archive.
+/// Fills a room's history, the recent messages that a joining client gets, from the end of its archive. Rows such as receipts and
+/// reactions do not count as messages, so several pages may be needed. They are read newest first, and restored oldest first.
 async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eider_storage::Error> {
     let mut missing = room.history_max();
     let mut page = PageRequest {
@@ -85,8 +99,8 @@ impl Task {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
         if let RoomState::Unloaded(Some(kept)) = &self.state {
-            // The occupants are in memory, so the stored list can be cleared. Once this write has succeeded, an earlier write
-            // with an unknown outcome can no longer change what is read below.
+            // The kept list replaces the stored one, so clear that. Once this write has succeeded, an earlier write with an
+            // unknown outcome can no longer change what is read below.
             storage.room_occupants_set(kept.room, &[]).await?;
         }
         let found = storage.room_find(service, name, clock::timestamp()).await?;
@@ -100,19 +114,23 @@ impl Task {
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, limits, ids);
         read_history(&*storage, &mut room).await?;
-        // Occupants that a failed cluster member had announced but not yet stored.
+        // If the room's previous member has failed, it may have announced occupants that it had not stored yet. They are added as
+        // entries without presence, so that their departure is announced.
         let unstored = self.take_unstored(&occupants);
         occupants.extend(unstored);
         if !occupants.is_empty() {
             occupants.append(&mut self.take_kept_occupants());
-            // Keep the occupants in memory in case this write fails.
+            // The write may remove entries from the database and still report an error. So keep the whole list in `self.state`,
+            // where the next attempt to load finds it.
             let (room, to_store) = (record.id, self.occupants_to_keep_stored(&occupants));
             self.state = RoomState::Unloaded(Some(StoredOccupants { room, occupants }));
             storage.room_occupants_set(room, &to_store).await?;
         }
+        // Either way, the whole list is now in `self.state`, if there is one.
         let stored = self.take_kept_occupants();
-        // The list also has entries without a nickname. They are granted roles, which `load_granted` keeps for users who are not
-        // back yet. The write above may have removed them, so none counts as stored any longer.
+        // Entries without a nickname are not clients but granted roles, which differ from what the user's affiliation gives.
+        // `readmit` skips them, and `load_granted` keeps them for users who are not back yet. The write above may have removed
+        // them from the database, so `stored_roles` is cleared.
         let effects = self.readmit(&mut room, &stored, leaver);
         room.load_granted(&stored, clock::timestamp());
         self.stored_roles.clear();
@@ -124,6 +142,7 @@ impl Task {
             self.await_absent();
         }
         self.sessions_to_readmit = HashMap::new();
+        // Find out which clients block anybody, because broadcasts check the block list only for those.
         let cache = &self.shared.cache;
         stream::iter(&clients)
             .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(cache, client))
@@ -151,7 +170,8 @@ impl Task {
                 .parse()
                 .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
         };
-        // Federated users are stored without presence, as in `store_occupants`.
+        // Federated users are stored without presence, so that a load after a crash removes them from the room. It would be
+        // unknown what they have received.
         all.iter_mut()
             .filter(is_federated)
             .for_each(|occupant| occupant.presence.clear());
@@ -167,7 +187,8 @@ impl Task {
         kept.map(|kept| kept.occupants).unwrap_or_default()
     }
 
-    /// Records that the room does not exist, and notifies its former occupants.
+    /// Records that the room does not exist, and notifies its former occupants. `gone` is set if the room was destroyed and its
+    /// name is still reserved.
     fn mark_nonexistent(&mut self, gone: Option<RoomGone>) -> Effects {
         let mut effects = Effects::default();
         for stored in self.take_kept_occupants() {
@@ -180,6 +201,12 @@ impl Task {
     }
 
     /// Readmits each stored client whose session still exists, has not left, and may still join. Announces the others as gone.
+    /// Occupants are identified by `key`, their normalised nickname, and `mark_changed` adds a step with the presence of each.
+    ///
+    /// It then arranges for each readmitted client to be sent what it has missed. One without `knows_occupants` may have missed
+    /// joins or leaves, so it needs all steps. An absent client catches up when it rejoins. A client that has missed messages, or
+    /// that needs the steps and is active (`is_waiting`), catches up now, through `Effect::Read`. An inactive client (XEP-0352)
+    /// that lacks only steps gets them before the next message, or when it becomes active. Any other client is up to date.
     fn readmit(
         &self,
         room: &mut Room,
@@ -214,14 +241,14 @@ impl Task {
                 missing.insert(key, stored);
             }
         }
-        // Add steps with the subject and the anonymity, for clients that are behind. A rejoining session is resent all steps
-        // since the older of two checkpoints. Move both to the current step, so that the steps of loading are not resent.
+        // Add steps with the subject and with whether real JIDs are visible, for clients that may have missed a change. A session
+        // that rejoins is resent all steps since the older of the room's last two checkpoints. Two calls move both to the current
+        // step, so that the steps of loading are not resent for that reason.
         room.note_room_state();
         room.notes.checkpoint();
         room.notes.checkpoint();
         let live = room.live_position();
         for (client, stored) in readmitted {
-            // Without `knows_occupants`, a client has missed joins or leaves. It needs all steps, at once if it is active.
             let read_position = ReadPosition {
                 position: stored.sent_up_to.0,
                 step: if stored.knows_occupants { live.step } else { 0 },
@@ -243,6 +270,7 @@ impl Task {
                 room.set_delivery_state(client.key, DeliveryState::Inactive(0));
             }
         }
+        // Several clients of one user can share a nickname. The occupant has left only if none of them was readmitted.
         missing.retain(|key, _| room.occupants.get(key).is_none());
         for stored in missing.values() {
             room.announce_not_readmitted(stored, &mut effects);
@@ -250,8 +278,10 @@ impl Task {
         effects
     }
 
-    /// The session of a stored occupant, if it still considers itself in the room. A closing session (`leaver`) withdraws its
-    /// directed presence before the room is notified.
+    /// The session of a stored occupant, if it still considers itself in the room, or else a placeholder if it may yet rejoin.
+    ///
+    /// A local session considers itself in the room while it has directed presence to it. `leaver` counts too: a closing session
+    /// withdraws its directed presence before the room is notified, and the room is about to handle that departure itself.
     fn find_session(
         &self,
         stored: &RoomOccupant,
@@ -268,18 +298,19 @@ impl Task {
             .get(&full.to_jid())
             .filter(|handle| handle.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
-            // `sessions_to_readmit` is empty unless this task is reloading the room. On a first load, a session that has recorded
-            // its place in the room (its seat) rejoins by itself, for example after the room has moved here (see `rejoin.rs`).
+            // `sessions_to_readmit` is empty unless this task is reloading the room. On a first load, a session that has a seat
+            // rejoins by itself, for example after the room has moved here, so it gets a placeholder like a remote one.
             let will_report = self.sessions_to_readmit.is_empty() && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
-        // An entry that was stored without presence is not meant to be readmitted.
+        // Only in a cluster can a session rejoin. An entry without presence is not meant to be readmitted.
         let may_rejoin = sessions.peers.is_member() && !stored.presence.is_empty();
         let absent = || may_rejoin.then(|| Arc::new(placeholder_session(full.to_jid())));
         // In order of preference: a session on another member that was kept over a reload, a local session, a placeholder.
         remote.cloned().or(local).or_else(absent)
     }
 
+    /// Tells a former occupant's client that it is no longer in the room.
     fn notify_removed(
         &self,
         handle: &Arc<SessionHandle>,
@@ -291,7 +322,7 @@ impl Task {
         effects.send(handle, not_joined_presence(address.as_ref()));
     }
 
-    /// Handles an event for a room that does not exist. A join creates the room (§7.2.11).
+    /// Handles an event for a room that does not exist. A join creates the room (§7.2.11), and so does a MUC/Sub subscription.
     pub(crate) async fn without_room(&mut self, event: Event) -> Effects {
         let mut out = Effects::default();
         let (input, own) = match event {
@@ -327,7 +358,8 @@ impl Task {
         self.create_for(input, own).await
     }
 
-    /// Creates the room, and lets it handle the request.
+    /// Creates the room, and lets it handle the request. `own` is only passed on: a private message has it, as the copy for the
+    /// sender's own archive.
     async fn create_for(&mut self, input: Incoming, own: Option<Box<Message>>) -> Effects {
         let mut out = Effects::default();
         match self.create(&input).await {
@@ -399,6 +431,7 @@ impl Task {
         let (owner, settings) = (input.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();
         let server = self.shared.config.borrow().clone();
+        // The hook events about the room's first owner are stored together with the room.
         let events = room_members::created(&*storage, &server, &self.jid, owner, &[]).await;
         let events = events.map_err(|error| storage_error(&error))?;
         let created = storage.room_create(service, name, &settings, owner, rooms_max, now, &events);

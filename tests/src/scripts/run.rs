@@ -1,4 +1,12 @@
 //! Runs protocol scripts, and tracks their clients and captured values.
+//!
+//! A script is a list of steps in which named clients send stanzas and expect others. Its XML can contain *placeholders* in
+//! braces, which stand for *values*: `{host}` is the server's domain, `{juliet}` the address of the script's account `juliet`,
+//! and `{juliet.user}` its localpart. Matching a received stanza can capture more values for later steps.
+//!
+//! Many scripts share one server, so each script has a number that is appended to the names of its accounts. A script fails if a
+//! client is left with a stanza that no step has consumed. To check that without sleeping, each client runs a *barrier*: it sends
+//! a ping to its own address, which arrives behind the stanzas that were already on their way to it.
 
 use super::client::{Client, Received, SM, TIMEOUT, Transport};
 use super::compare::remote::RecordedRemote;
@@ -30,12 +38,13 @@ pub struct Exchange {
 pub struct Run<'a> {
     /// The server, or the members of a cluster. Commands and new clients go to each in turn.
     pub servers: &'a [&'a Server],
-    /// The user's server, which takes the place of `servers` in a comparison.
+    /// In a comparison (`tests/run --server`), the server that the user has named. Clients then connect to it, not to `servers`.
     pub remote: Option<&'a RecordedRemote<'a>>,
     /// The default transport of the script's clients.
     pub transport: Transport,
     /// Selects the next of `servers`, round-robin.
     pub server_cursor: usize,
+    /// The values of the placeholders, by name.
     pub values: Values,
     pub clients: BTreeMap<String, Client>,
     pub exchange: Exchange,
@@ -68,9 +77,10 @@ pub async fn observe(
         values.insert(format!("{account}.user"), user.clone());
         names.push(user);
     }
+    // `script.servers` are the domains of the remote servers and components that the script itself plays. Like accounts, they get
+    // the script's number, unless the script's configuration names them: such a domain must stay as it is.
     for name in &script.servers {
         let (first, rest) = name.split_once('.').context("no domain")?;
-        // A domain that the configuration names is already unique to this script.
         let is_named = script.config.contains(&format!("'{name}'"));
         let domain = match is_named {
             true => name.clone(),
@@ -133,7 +143,8 @@ impl<'a> Run<'a> {
 
     /// Waits until every logged-in client has received its pending stanzas.
     pub async fn barrier(&mut self) -> Result<()> {
-        // Two rounds, because the effects of one client's stanza can cause more stanzas.
+        // Two rounds, because the effects of one client's stanza can cause more stanzas. In the second, each client also pings
+        // the rooms that it is in, because a room may answer one occupant before it has notified the others.
         for is_last in [false, true] {
             for (name, client) in &mut self.clients {
                 let context = || format!("{name} at the barrier");
@@ -165,7 +176,8 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Matches the next stanza. Stream management elements are skipped unless one is expected.
+    /// Matches the next stanza of the client `name`. With `may_skip`, stanzas that do not match are discarded until one does.
+    /// Stream management elements (the namespace `SM`) are skipped unless one is expected.
     pub async fn expect(&mut self, name: &str, expected: &xml::Node, may_skip: bool) -> Result<()> {
         let mut last_mismatch = String::new();
         loop {
@@ -231,8 +243,14 @@ impl<'a> Run<'a> {
         Ok(out)
     }
 
-    /// `{repeat N text}`, `{hex 00ff}`, `{base64 text}` (`[name]` in it is a value), `{sha256 name}` (of a value),
-    /// `{plain account}`, `{ht account token}`, `{open}` and `{close}` for the braces themselves.
+    /// Computes a placeholder that is not the name of a value.
+    ///
+    /// `{repeat N text}` is the text N times, and `{hex 00ff}` is raw bytes. `{open}` and `{close}` are the braces themselves.
+    /// `{base64 text}` encodes the text, in which `[name]` stands for a value and `\0` for a zero byte. `{sha256 name}` is the
+    /// hash of a value, in hexadecimal.
+    ///
+    /// The other two are a client's first SASL message, in base64: `{plain account}` for PLAIN, and `{ht account token}` for a
+    /// login with a FAST token (XEP-0484), where `token` is the name of a value.
     fn computed(&self, name: &str) -> Result<Vec<u8>> {
         let (function, argument) = name.split_once(' ').unwrap_or((name, ""));
         match function {

@@ -2,7 +2,14 @@
 //! is then *carried*: it stays connected, and the client notices only a pause.
 //!
 //! The session is saved and restored like a disconnected one, and its stream is then attached without any exchange with the
-//! client. A session without stream management gets it for the duration of the move, to queue the stanzas that arrive meanwhile.
+//! client. On the previous home, the caller runs `detach_for_move`, saves the session, and runs `transfer_stream`. On the next
+//! home, the restored session gets the stream in `take_carried`, with a `MovedSession` that says what the client has negotiated.
+//!
+//! A disconnected session needs stream management (XEP-0198) to queue the stanzas that arrive meanwhile, and a resumption id by
+//! which its stream finds it. A session that lacks either gets it for the duration of the move, without the client's knowledge.
+//!
+//! A *delivery debt* is the stored record that a message must still be delivered. With stream management, the client's
+//! acknowledgement *pays* (clears) it. Without, it is paid once the message has been written to the client's socket.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -20,8 +27,8 @@ use crate::stream_management::{Sent, StreamManagement};
 
 /// How long a stream may take to reach the next home.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a move waits for a client without stream management to read its pending output. All sessions in the move wait with
-/// it. Messages that the client reads later stay owed, and are delivered twice.
+/// How long a move waits for a client without stream management to read its pending output. It is short, because all sessions in
+/// the move wait with it. The debts of messages that the client reads later stay unpaid, so those messages are delivered twice.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(250);
 /// The same for a stream that another member forwards. That member's confirmation takes a round trip.
 const FORWARDED_FLUSH_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -30,6 +37,7 @@ const FORWARDED_FLUSH_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub(super) struct DetachedStream {
     pub stream: Box<ClientStream>,
     transfer: MovedSession,
+    /// Takes the stream to the next home.
     onward: Arc<dyn StreamForwarder>,
 }
 
@@ -49,7 +57,7 @@ impl Session {
         self.outlasts_stream() || self.onward().is_some()
     }
 
-    /// Returns the object that forwards the stream to the next home, if the slot is moving and the stream can be forwarded.
+    /// Returns the object that forwards the stream to the next home, if the account is moving and the stream can be forwarded.
     fn onward(&self) -> Option<Arc<dyn StreamForwarder>> {
         let (onward, stream) = (&self.pending_move.as_ref()?.onward, self.stream.as_ref()?);
         onward.can_carry(stream).then(|| onward.clone())
@@ -66,6 +74,7 @@ impl Session {
         };
         self.flush_and_pay(time_limit).await;
         let mut stream = self.stream.take()?;
+        // The meter counts the client's traffic against its limits. Keep a copy, because its totals are saved with the session.
         self.meter = Some(Box::new(stream.meter().clone()));
         // The next home finds the session by its resumption id. A session without one gets a temporary id, and these two flags
         // tell the next home whether the client really has stream management and resumption.
@@ -74,7 +83,8 @@ impl Session {
             .get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
         let session = sm.id.get_or_insert_with(|| {
             sm.resume = TRANSFER_TIMEOUT;
-            // The id includes the sessions that the client failed to resume, so that its resends are still detected.
+            // If the client has earlier failed to resume other sessions, it may still resend their messages. The id names those
+            // sessions too, so that the next home can recognise such duplicates.
             let (now, watch) = (eider_base::clock::timestamp(), self.handle.resends.lock());
             (self.parts.resumables).register(&self.handle, now, watch.failed())
         });
@@ -112,12 +122,15 @@ impl Session {
         }));
     }
 
-    /// On the next home: attaches the carried stream, sends it the stanzas that arrived during the move, and restores the settings.
+    /// On the next home: attaches the carried stream, sends it the stanzas that arrived during the move, and restores the
+    /// settings. Closes the stream if the session has another one by now, or if the stream's count of sent stanzas does not fit
+    /// the queue.
     pub(super) fn take_carried(&mut self, mut stream: ClientStream, transfer: MovedSession) {
         let Some(sm) = self.sm.as_mut().filter(|_| self.stream.is_none()) else {
             return refuse(stream, None);
         };
-        // The number of queued stanzas that the previous home has written to this stream.
+        // The queue holds the stanzas that the client has not acknowledged. The previous home has written the first
+        // `already_sent` of them to this stream, so only the rest must be sent. The counters of XEP-0198 wrap around.
         let already_sent = transfer.sent.wrapping_sub(sm.acknowledged) as usize;
         if already_sent > sm.unacknowledged().len() {
             return refuse(stream, None);
@@ -131,9 +144,13 @@ impl Session {
             );
             sm.new_stream();
         } else {
+            // The temporary stream management ends here. Its queue is delivered below like new stanzas, once the stream is
+            // attached.
             unmanaged.extend(sm.take_queue().into_iter().filter_map(Sent::into_delivery));
         }
         if !transfer.is_resumable {
+            // The client does not know the temporary id and can never resume. So the session also needs no mirror, the copy on
+            // another member from which a client resumes after a failover.
             self.parts.resumables.remove(&transfer.session);
             sm.id = None;
             self.end_mirror();
@@ -154,6 +171,7 @@ impl Session {
             .into_iter()
             .for_each(|delivery| self.queue_output(delivery));
         self.request_acknowledgement();
+        // Restore whether the client has declared itself inactive (XEP-0352).
         if transfer.is_inactive {
             self.client_state.deactivate();
             self.parts.presence.asleep(&self.handle);

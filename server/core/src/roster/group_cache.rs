@@ -1,4 +1,11 @@
 //! Holds the shared groups of all hosts, and tracks which hosts must be read again. Every cluster member has all of them.
+//!
+//! A *shared group* is a list of accounts that appear in rosters without being stored there. `HostGroups` is an immutable copy of
+//! one host's groups, and a `View` points into it to give the contacts of one account.
+//!
+//! After a change, `changed` marks the host as stale on every member. On each, a task in `presence/shared_groups.rs` waits for
+//! `some_stale` and `all_stale`. It reads the stale hosts from the database, installs them with `replace`, and sends the
+//! differences to clients. Until then, this cache returns the old groups.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,18 +21,21 @@ use crate::peers::{Peers, messages};
 #[derive(Default)]
 pub struct GroupCache {
     peers: Peers,
+    /// Set once all hosts have been read for the first time.
     loaded: OnceCell<()>,
     hosts: Mutex<HashMap<String, Arc<HostGroups>>>,
+    /// The views of all copies in `hosts`, so that an account's contacts can be found by its id alone.
     views: RwLock<foldhash::HashMap<AccountId, View>>,
     /// The hosts that must be read again.
     pub(crate) stale: Mutex<BTreeSet<String>>,
     /// Signals an addition to `stale`.
     pub(crate) some_stale: Notify,
-    /// Signals that a notification from another member may have been lost.
+    /// Signals that all hosts must be read again, because a notification from another member may have been lost.
     pub(crate) all_stale: Notify,
     /// Held while hosts are read again and their changes are sent to clients.
     pub(crate) refreshing: tokio::sync::Mutex<()>,
-    /// Wakes the task that applies groups to their accounts. It runs on the keeper, the cluster member that does maintenance.
+    /// Wakes the task in `admin/src/groups.rs` that updates the rooms, bookmarks and nicknames of the accounts that a change has
+    /// marked as *due* in the database. That task runs only on the keeper, the cluster member that does maintenance.
     pub some_due: Notify,
 }
 
@@ -61,7 +71,7 @@ impl GroupCache {
         self.hosts.lock().keys().cloned().collect()
     }
 
-    /// Installs a host's groups, and returns the previous ones.
+    /// Installs a host's groups with their views, and returns the previous groups, which are empty if there were none.
     pub(crate) fn replace(&self, host: &str, new: &Arc<HostGroups>) -> Arc<HostGroups> {
         let old = self
             .hosts
@@ -93,7 +103,8 @@ impl GroupCache {
         self.some_due.notify_one();
     }
 
-    /// Calls [`GroupCache::changed`] if a group concerns this account, which was created, removed, enabled, disabled or imported.
+    /// Reports that an account was created, removed, enabled, disabled or imported. Calls [`GroupCache::changed`] if the account
+    /// is in a group, or if the host has a group that is shown to everybody, and therefore to this account too.
     pub fn account_changed(&self, host: &str, jid: &str) {
         let groups = self.hosts.lock().get(host).cloned();
         if groups.is_some_and(|all| all.groups_of(jid).is_some() || all.has_group_for_everybody()) {

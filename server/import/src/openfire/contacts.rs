@@ -1,4 +1,11 @@
 //! Reads Openfire's rosters, shared groups and privacy lists.
+//!
+//! The dump is read twice, and these functions run in the second pass, each for one row. The first pass has saved the rows of
+//! related tables in `held`, a temporary database. `held_values(table, key)` returns one column of the saved rows with that key:
+//! the group names of a roster item (`ofrostergroups`), the value of a group's property (`ofgroupprop`), or a group's members
+//! (`ofgroupuser`). A key that consists of two columns has a newline between them.
+//!
+//! An error that is made from a text skips only the current row, and the text is reported as the reason.
 
 use eider_xmpp::Element;
 
@@ -28,6 +35,8 @@ impl Reader<'_> {
             approved: false,
         };
         if row.integer("recv")? == 1 && !from {
+            // `standalone` serialises the stored stanza with its namespace. If the stanza is missing or invalid, the request is
+            // imported without it.
             let request = Record::Request {
                 from: jid.to_owned(),
                 xml: parse(optional(row, "stanza")?)
@@ -36,7 +45,8 @@ impl Reader<'_> {
                     .map(standalone),
             };
             self.emit(&owner, request)?;
-            // Openfire keeps a non-contact's subscription request in a hidden roster item.
+            // Openfire keeps a non-contact's subscription request in a hidden roster item. An item with nothing but the request
+            // is therefore not imported as a contact.
             if !to && !contact.ask && contact.name.is_none() && contact.groups.is_empty() {
                 return Ok(());
             }
@@ -44,6 +54,11 @@ impl Reader<'_> {
         self.emit(&owner, Record::Contact(contact))
     }
 
+    /// Reads a row of `ofGroup`. Only a group that is shared in rosters is imported.
+    ///
+    /// Three properties that begin with `sharedRoster.` describe the sharing. `showInRoster` is `everybody`, or `onlyGroup` if
+    /// only the group's own members and those of the groups in `groupList` see it. `displayName` is its name in rosters. That
+    /// name need not be unique, unlike `groupname`, by which `groupList` refers to groups.
     pub(super) fn group(&mut self, row: &Row) -> Outcome {
         let group = row.text("groupname")?;
         let property = |name: &str| {
@@ -64,7 +79,9 @@ impl Reader<'_> {
             groups: others.map(str::to_owned).collect(),
             everybody: shown == "everybody",
         };
-        // Groups with the same name would be merged, and their members would see each other. So use the unique name instead.
+        // Eider would merge groups with the same name, and their members would see each other. So if an earlier group has taken
+        // the display name, use the unique `groupname` instead. "group names" is no table of Openfire: it is the set of names
+        // that are taken so far, stored in `held` as keys without values.
         if name.is_empty() || !self.held_values("group names", &name)?.is_empty() {
             group.clone_into(&mut name);
         }
@@ -74,6 +91,7 @@ impl Reader<'_> {
         self.held.add("group names", &name, 0, &[])?;
         let mut members = Vec::new();
         for member in self.held_values("ofgroupuser", group)? {
+            // A member is listed by its JID or, if it is a local user, by its user name alone. `local` recognises a local JID.
             match self.local(&member) {
                 Some(account) => members.push(account.name),
                 None if !member.contains('@') => members.push(member),
@@ -96,10 +114,11 @@ impl Reader<'_> {
         )
     }
 
-    /// Reads a privacy list. If it is the default list and only denies JIDs, it becomes the block list.
+    /// Reads a privacy list (XEP-0016). If it is the default list and only denies JIDs, it becomes the block list.
     pub(super) fn privacy_list(&mut self, row: &Row) -> Outcome {
         let (owner, list) = (self.user(row)?, parse(row.text("list")?)?);
         let is_default = row.boolean("isdefault")?;
+        // The JID that an item blocks entirely. An item with child elements applies only to some kinds of stanzas.
         let blocked = |item: &Element| {
             let rule = (item.attr("type"), item.attr("action"), item.first_child());
             let jid = item.attr("value").map(str::to_owned);

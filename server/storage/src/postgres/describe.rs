@@ -8,7 +8,7 @@ use super::get;
 use super::pool::{Lease, Pool};
 use crate::{Description, Error, Finding};
 
-/// The settings that affect durability.
+/// The settings that affect durability, in the order in which `describe` selects them, from column 6 on.
 const DURABILITY: [&str; 4] = [
     "fsync",
     "synchronous_commit",
@@ -27,12 +27,16 @@ fn finding(problem: String, effect: &str, remedy: &str) -> Finding {
     }
 }
 
-/// Describes the main database or an archive database. The schema versions are 0, because only the main database has them.
+/// Describes the main database or an archive database. `connections_wanted` is the number that this server's pools may open. The
+/// schema versions are left at 0, because only the main database has them, and its caller fills them in.
 pub(super) async fn describe(
     lease: &mut Lease,
     connections_wanted: u32,
     latency_us: u64,
 ) -> Result<Description, Error> {
+    // Column 3 is the number of connections that an ordinary role may open. Column 10 counts the connections of clients other
+    // than Eider. It recognises clients by their role and database, because PostgreSQL hides most other columns of
+    // `pg_stat_activity` for the connections of other roles.
     let sql = "SELECT current_setting('server_version'), current_setting('server_encoding'),
                current_setting('transaction_read_only') = 'on' OR pg_is_in_recovery(),
                current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
@@ -59,6 +63,7 @@ pub(super) async fn describe(
             .find(|(key, _)| key == name)
             .map_or("", |(_, value)| value)
     };
+    // With these two values, a commit waits until it is on disk, also on the synchronous standbys if any are configured.
     let strong = matches!(setting("synchronous_commit"), "on" | "remote_apply");
     let durable = setting("fsync") == "on" && strong;
     let survives_primary = durable && !setting("synchronous_standby_names").is_empty();
@@ -134,6 +139,7 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
         let limits = [("role", role, 3), ("database", database, 4)];
         for (kind, name, column) in limits {
             let allowed: i32 = get(&row, column)?;
+            // The value -1 means no limit, and is outside this range. The query also returns it for a superuser, who is exempt.
             if (0..i64::from(wanted)).contains(&i64::from(allowed)) {
                 found.push(finding(
                     format!("the pools may open {wanted} connections, but the {kind} {name} allows {allowed}"),
@@ -146,14 +152,17 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
     Ok(found)
 }
 
-/// Reports a pooler that has no room for the connections which the running servers may still open. A pooler does not reveal its
-/// limit, so some of them are opened for a moment. `wanted` is the number for one server.
+/// Reports a connection pooler, such as PgBouncer, that has no room for the connections which the running servers may still open.
+/// A pooler does not reveal its limit, so some of them are opened for a moment. `wanted` is the number for one server, and
+/// `is_member` says whether that server is in a cluster.
 pub(super) async fn pooler_finding(
     mut lease: Lease,
     pool: &Pool,
     wanted: u32,
     is_member: bool,
 ) -> Result<Option<Finding>, Error> {
+    // The query returns the connections that all servers together may open, and those that they have open. `member_fence` has a
+    // row for each process of a cluster member, so the rows that are not marked as dead count the running servers.
     let sql = "SELECT $1 * greatest(1, (SELECT count(*) FROM member_fence WHERE $2 AND NOT dead)),
                (SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'eider')";
     let statement = sqlx::query(sql).bind(i64::from(wanted)).bind(is_member);
@@ -166,6 +175,8 @@ pub(super) async fn pooler_finding(
     for attempt in join_all(attempts.collect::<Vec<_>>()).await {
         match attempt {
             Ok(connection) => drop(connection.close().await),
+            // A full pooler accepts the login, and then does not answer the first statement. Only the error for that case
+            // contains `POOL_SIZE_ADVICE`. Other errors say nothing about a pooler.
             Err(error) => is_full |= error.to_string().contains(POOL_SIZE_ADVICE),
         }
     }

@@ -1,8 +1,17 @@
 //! Pending pubsub notifications on SQLite.
 //!
-//! A node's counter `item_seq` numbers its items and events. A subscription stores the counter in `since`, and gets only later
-//! events. `told` records how far sending an event has got. A deleted node is kept, with the service `SERVICE/ID`, until its
-//! events are sent; a new node with the same name waits for that.
+//! A change to a node queues an *event*, a row of `pubsub_event` with the notification. The pubsub service sends a node's events
+//! in order, each to one page of subscribers at a time. After a page it stores its progress in the column `told`, so that it can
+//! continue after a crash. The row is deleted when all subscribers have been notified.
+//!
+//! A node's counter `item_seq` numbers its items and events. A new subscription stores the counter's value in `since`, and gets
+//! only the events with a higher number.
+//!
+//! A deleted node must stay until its events are sent. Deleting therefore only changes its `service` from `SERVICE` to
+//! `SERVICE/ID`, where ID is the node's id, so that no request finds it and its name is free. The events of a new node with the
+//! same name wait for those of the deleted one, so that subscribers learn of the changes in order.
+//!
+//! The column `node` is the node's name in `pubsub_node`, and the node's id in all other tables.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
@@ -36,7 +45,8 @@ pub(super) fn enqueue_or_drop(
     }
 }
 
-/// Queues a notification regardless of the limit, if the node has subscribers or is in a collection.
+/// Queues a notification regardless of the limit, unless nobody could receive it: the node must have subscribers, or be in a
+/// collection (`pubsub_child`), whose subscribers are notified too.
 pub(super) fn add_event(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql = "UPDATE pubsub_node SET item_seq = item_seq + 1 WHERE id = ?1
                AND (subscriptions > 0 OR EXISTS (SELECT 1 FROM pubsub_child WHERE node = ?1)) RETURNING item_seq";
@@ -55,7 +65,12 @@ impl PubsubEvents for Sqlite {
         after: i64,
         limit: u32,
     ) -> Result<Vec<PubsubPendingNode>, Error> {
-        // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
+        // `untold` lists the ids of the nodes that have events. It jumps from one id to the next in the index, so it does not
+        // read every event as `SELECT DISTINCT` might. `CROSS JOIN` makes SQLite keep that list as the outer loop.
+        //
+        // The `substr` expression is the node's service without the `/ID` of a deleted node. `NOT EXISTS` leaves a node out while
+        // an older, deleted node of the same name and service still has events. The range from `SERVICE/` to `SERVICE0` matches
+        // exactly the deleted nodes of the service, because '0' follows '/' in ASCII.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > ?1 UNION ALL
                        SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)
@@ -80,6 +95,7 @@ impl PubsubEvents for Sqlite {
     }
 
     async fn pubsub_event(&self, key: i64) -> Result<Option<PubsubEvent>, Error> {
+        // `key` is the node's id. `NODE` lists the columns of `n` that the function `node` reads.
         let sql = format!(
             "SELECT e.seq, e.message, e.told, n.service, {NODE}
              FROM pubsub_event e JOIN pubsub_node n ON n.id = e.node WHERE e.node = ?1 ORDER BY e.seq LIMIT 1"
@@ -111,7 +127,7 @@ impl PubsubEvents for Sqlite {
         limit: u32,
     ) -> Result<Vec<PubsubRelation>, Error> {
         let after = after.to_owned();
-        // Without a join: with one, SQLite may sort all remaining subscriptions for each page.
+        // A subquery reads the node's name, because with a join SQLite may sort all remaining subscriptions for each page.
         let sql = "SELECT (SELECT node FROM pubsub_node WHERE id = ?1), jid, subid, state, options, ends_at
                    FROM pubsub_subscription WHERE node = ?1 AND since < ?2 AND jid > ?3 ORDER BY jid, subid LIMIT ?4";
         self.read(move |c| all(c, sql, params![node, seq, after, limit], relation))
@@ -126,12 +142,14 @@ impl PubsubEvents for Sqlite {
     ) -> Result<(), Error> {
         let up_to = up_to.map(str::to_owned);
         self.write(move |connection| {
+            // `up_to` is the progress after a page. `None` means that the event has been sent to all subscribers.
             if let Some(jid) = up_to {
                 let sql = "UPDATE pubsub_event SET told = ?3 WHERE node = ?1 AND seq = ?2";
                 return execute(connection, sql, params![node, seq, jid]).map(drop);
             }
             let sql = "DELETE FROM pubsub_event WHERE node = ?1 AND seq = ?2";
             execute(connection, sql, [node, seq])?;
+            // If this was the last event of a deleted node, begin to remove that node's rows. Otherwise this does nothing.
             remove_node_step(connection, Some(node)).map(drop)
         })
         .await
