@@ -3,6 +3,10 @@
 //! A member's `port` is its TLS transport. Its `date` is its wall clock. Certificates last 90 days, are renewed after a
 //! third of that, and are tolerated up to 30 days outside their validity. A member without a usable one needs the
 //! cluster's join secret.
+//!
+//! The *founder* is the member that created the cluster and its CA. In these tests, each member checks ten times per second
+//! whether its certificate is due for renewal. It requests the new one from the addresses in the `registry`, which stands in
+//! for the replicated store. If that lists none, a member with the join secret signs its own.
 
 use std::io::ErrorKind;
 
@@ -14,7 +18,8 @@ use crate::member::{Cluster, DAY, Member, TODAY, eventually};
 async fn dates_wrong_by_less_than_thirty_days_are_accepted_and_counted() {
     let cluster = Cluster::found("founder").await;
     let member = cluster.member("member").await;
-    // A certificate is valid from one day before it was issued until 90 days after.
+    // A certificate is valid from one day before it was issued until 90 days after. Day 89 is therefore within its validity,
+    // and the other two days are 29 days outside it.
     for days in [-30, 89, 119] {
         let (one, other) = restart_with_clock_offset(&cluster, &member, days).await;
         one.exchange_with(&other).await;
@@ -45,7 +50,9 @@ async fn a_certificate_that_is_too_old_is_asked_for_again_with_the_secret() {
     let member = cluster.member("member").await;
     let (disk, date, expiry) = (member.disk.clone(), member.date.clone(), expiry(&member));
     drop(member);
-    // The member is off for a long time, during which the founder renews its own certificate.
+    // The member is off for 150 days, so its certificate has been expired for longer than is tolerated. The time passes in
+    // steps of 30 days, because the founder must renew its own certificate meanwhile. The second wait ends when it has done so,
+    // because only then does it have more than 60 days left.
     for _ in 0..5 {
         cluster.founder.date.add_days(30);
         date.add_days(30);
@@ -73,11 +80,13 @@ async fn certificates_are_renewed_at_a_third_without_a_restart() {
     let cluster = Cluster::found("founder").await;
     let member = cluster.member("member").await;
     let mut open = member.exchange_with(&cluster.founder).await;
+    // The first address accepts no connections, so a renewal must go on to the next one.
     cluster.registry.set_addresses(vec![
         "127.0.0.1:1".into(),
         cluster.founder.address(),
         member.address(),
     ]);
+    // A third of the validity has passed after about 30 days, so the certificates are renewed on day 30, but not on day 28.
     let members = [&member, &cluster.founder];
     let first = members.map(expiry);
     for member in members {
@@ -91,10 +100,12 @@ async fn certificates_are_renewed_at_a_third_without_a_restart() {
     eventually(|| members.map(expiry) == first.map(|expiry| expiry + 30 * DAY)).await;
     // Open streams continue, and new ones present the new certificate.
     crate::member::exchange(&mut open).await;
+    // On day 115, the first certificates have expired, but those of day 30 are still valid.
     for member in members {
         member.date.add_days(85);
     }
     cluster.founder.exchange_with(&member).await;
+    // The renewal must be durable: without the join secret, the restarted member has only the certificate on its disk.
     let (disk, date) = (member.disk.clone(), member.date.clone());
     drop(member);
     disk.power_cut();
@@ -122,7 +133,8 @@ fn expiry(member: &Member) -> i64 {
     member.port.certificate_ends().expect("a certificate")
 }
 
-/// Restarts both members without certificate renewal, with their clocks moved by `days`.
+/// Opens the founder and `member` again from copies of their disks, with their clocks moved by `days`. The copies have neither
+/// a registry nor the join secret, so they do not renew their certificates.
 async fn restart_with_clock_offset(
     cluster: &Cluster,
     member: &Member,

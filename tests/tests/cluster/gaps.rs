@@ -1,10 +1,15 @@
 //! After a failover, a sleeping device resumes only if it has missed nothing.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
+//! A *sleeping* device is disconnected, and its session waits to be resumed. The session's *mirror* is its backup on the member
+//! that takes over if the account's *home* fails. A *delivery debt* is a stored message that no client has acknowledged yet.
 //!
-//! Four phones are disconnected when their home crashes, and only Juliet's can resume: the message that its mirror lacks is still
-//! a delivery debt. Romeo's has missed a carbon copy, and the nurse's queue has overflowed. Tybalt's is in a component's room,
-//! for which the server cannot check what was missed.
+//! Four phones are disconnected when their home crashes. It has just committed a message from Romeo's desktop to Juliet, which
+//! no mirror has yet. Only Juliet's phone can resume, because the message is still a delivery debt, and is read from the
+//! archive. Romeo's has missed the carbon copy, which nothing sends again. The nurse's queue has overflowed: it holds 64 KiB,
+//! and she was sent three headlines of 30,000 bytes, which are not stored. Tybalt's is in a component's room, for which the
+//! server cannot check what was missed.
+//!
+//! The component `push.localhost` serves both as the phones' push service and as the domain of that room.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +25,11 @@ use super::push::{play, until_killed};
 const CONFIG: &str = "limits = { stanza_bytes = 65536, session_queue_bytes = 65536 }\n[federation]\n\
                       [[components]]\nname = 'push.localhost'\nsecret = 'pencil'\n";
 const ACCOUNTS: [&str; 4] = ["romeo", "juliet", "nurse", "tybalt"];
-/// The home dies at the eighth message for Juliet, between its commit and its carbon copy.
+/// The home kills itself the eighth time that it is about to queue a push notification. That is for the message `last` to
+/// Juliet, after its commit and before its carbon copy.
 const KILL_POINT: &str = "push-due:8";
 
+/// The script up to the crash. `sleeps` logs a phone in, enables push notifications for it, and drops its connection.
 const BEFORE: &str = "
 define sleeps $who $presence
     $who logs in with sm, carbons
@@ -49,6 +56,7 @@ romeo/desktop sends
     <message type='chat' to='{juliet}' id='last'><body>Good night</body></message>
 ";
 
+/// The script after the failover. `is-refused` tries to resume a phone's session with its id and count, and expects a failure.
 const AFTER: &str = "
 romeo/desktop drops
 juliet/back resumes juliet/phone
@@ -82,6 +90,8 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
             .await_balanced()
             .and_then(|_| cluster.wait_until_fault_tolerant())
     })?;
+    // The clients connect to the *keeper*, the member that serves components, and all accounts have their home on another one.
+    // The component therefore stays connected when the home crashes.
     let keeper = cluster.await_keeper()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];
@@ -98,6 +108,7 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
         clients: BTreeMap::new(),
         exchange: Exchange::default(),
     };
+    // The user names were chosen for their home, so the scripts' names are mapped to them.
     for (name, user) in ACCOUNTS.into_iter().zip(users) {
         run.values
             .insert(name.to_owned(), format!("{user}@localhost"));

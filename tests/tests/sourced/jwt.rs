@@ -1,4 +1,5 @@
-//! Logins with a product's own JWT. npm's `jose` signs for published keys, and OpenSSL for listed ones.
+//! Logins with a product's own JWT. The server gets its keys in one of three ways: as a `secret`, *listed* in the option
+//! `keys`, or *published* at `jwks_url`. npm's `jose` signs the tokens for published keys, and OpenSSL the others.
 
 use std::process::Command;
 
@@ -34,6 +35,7 @@ async fn log_in(server: &Server, user: &str, token: &str) -> Result<Client> {
     Client::log_in(Transport::Direct, server, (user, token), "app").await
 }
 
+/// Checks that a token is refused with this SASL condition and reason, both as a password and with OAUTHBEARER.
 async fn refused(
     server: &Server,
     user: &str,
@@ -62,7 +64,7 @@ fn openssl(server: &Server, arguments: &str) -> Result<Vec<u8>> {
     Ok(output.stdout)
 }
 
-/// `how` has the arguments of `openssl dgst`.
+/// Builds a JWT whose header names `algorithm`. `how` has the arguments with which `openssl dgst` signs it.
 fn sign(server: &Server, algorithm: &str, how: &str, claims: &Value) -> Result<String> {
     let parts = [json!({ "alg": algorithm }).to_string(), claims.to_string()];
     let text = parts.map(|part| BASE64_URL.encode(part)).join(".");
@@ -77,6 +79,7 @@ async fn a_backend_welcomes_a_user_who_then_logs_in_with_its_token() -> Result<(
     let api = server
         .token("app --host localhost --scope accounts:write,messages:write")
         .await?;
+    // A user of the source can be added without a password, but only once. `bot` is a local account, so it needs a password.
     for (account, status) in [
         ("anna@localhost", 200),
         ("anna@localhost", 409),
@@ -98,11 +101,13 @@ async fn a_backend_welcomes_a_user_who_then_logs_in_with_its_token() -> Result<(
     let hmac = format!("-sha256 -hmac {SECRET}");
     let token = |claims: Value| sign(&server, "HS256", &hmac, &claims);
 
-    // More attempts than the limit on wrong passwords allows.
+    // An expired token must not count as a wrong password. Each call makes two attempts, so together they exceed the limit of
+    // 20.
     let expired = token(json!({ "sub": "anna", "exp": 1_000 }))?;
     for _ in 0..12 {
         refused(&server, "anna", &expired, "credentials-expired", "expired").await?;
     }
+    // `roles` only makes the token several kilobytes long, as real ones can be.
     let claims =
         json!({ "sub": "anna", "exp": FUTURE, "name": "Anna Berg", "roles": "x".repeat(5_000) });
     let valid = token(claims)?;
@@ -111,6 +116,7 @@ async fn a_backend_welcomes_a_user_who_then_logs_in_with_its_token() -> Result<(
     gets(&mut anna, sent["result"]["id"].as_str().context("no id")?).await?;
     let card = anna.ask("get", "v", "<vCard xmlns='vcard-temp'/>").await?;
     ensure!(card.to_string().contains("Anna Berg"), "{card}");
+    // The client requests a FAST token (XEP-0484), but gets none, because it would outlive the JWT.
     let plain = BASE64_STANDARD.encode(format!("\0anna\0{valid}"));
     let (_, success) = one_round_trip(&server, "PLAIN", &plain, REQUEST_TOKEN).await?;
     ensure!(
@@ -139,6 +145,8 @@ async fn a_revocation_or_an_erasure_ends_only_the_older_tokens_of_that_user() ->
 
     let old = token("anna", Some(now()))?;
     let _session = log_in(&server, "anna", &old).await?;
+    // This stream logs in before the revocation, and binds its resource after it. The revocation finds only the session above,
+    // so the stream must be closed when it binds.
     let mut unbound = Client::connect(&server, "anna", true).await?;
     unbound.open().await?;
     unbound.authenticate(&old).await?;
@@ -148,15 +156,18 @@ async fn a_revocation_or_an_erasure_ends_only_the_older_tokens_of_that_user() ->
     let error = unbound.until(|node| node.name == "error").await?;
     ensure!(error.to_string().contains("reset"), "{error}");
     is_revoked("anna", &old).await?;
+    // A token without `iat` counts as old. An old `iat` in milliseconds must not be mistaken for a time in the future.
     is_revoked("anna", &token("anna", None)?).await?;
     is_revoked("anna", &token("anna", Some((now() - 60) * 1_000))?).await?;
+    // `iat` has whole seconds, but the revocation has waited for one, so this token is newer.
     log_in(&server, "anna", &token("anna", Some(now()))?).await?;
 
     let old = token("bert", None)?;
     log_in(&server, "bert", &old).await?;
     run(&server, "user erase bert@localhost", "").await?;
     is_revoked("bert", &old).await?;
-    // Without the time of the revocation, as after a restore, the list of erased accounts still keeps the token out.
+    // Delete the stored times of Anna's and Bert's revocations, as the restore of an older backup would. The list of erased
+    // accounts still keeps Bert's token out.
     let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
     database.busy_timeout(std::time::Duration::from_secs(60))?;
     assert_eq!(
@@ -266,7 +277,10 @@ async fn published_keys_accept_the_tokens_of_firebase_auth0_and_cognito() -> Res
         Kind::Eider,
         &config(&format!("{published}audience = ['ios', 'xmpp:localhost']")),
     )?;
+    // `forge` returns a valid token for anna, but with the given claims or `header` fields replaced.
     let forge = |changes| provider.command("forge", changes);
+    // Firebase's user ids are case-sensitive, but XMPP user names are not. The account stays bound to the id that used it
+    // first.
     log_in(&server, "Xk3Tq9", &forge(json!({ "sub": "Xk3Tq9" }))?).await?;
     refused(
         &server,
@@ -289,7 +303,10 @@ async fn published_keys_accept_the_tokens_of_firebase_auth0_and_cognito() -> Res
     ] {
         refused(&server, "anna", &forge(changes)?, "not-authorized", reason).await?;
     }
+    // The server has fetched the published keys only once so far.
     assert_eq!(provider.count("keys")?, 1);
+    // The provider replaces its key, and the server must fetch the new one. An expired token of the old key must still be
+    // reported as expired, so that the client gets a new one.
     let expired = forge(json!({ "exp": 1_000 }))?;
     provider.command("rotate", json!(null))?;
     log_in(&server, "anna", &forge(json!({}))?).await?;
@@ -302,6 +319,7 @@ async fn published_keys_accept_the_tokens_of_firebase_auth0_and_cognito() -> Res
         ),
     )
     .await?;
+    // Cognito's access tokens have no audience, and name the app in `client_id` instead.
     let cognito =
         |client: &str| forge(json!({ "aud": null, "client_id": client, "token_use": "access" }));
     log_in(&server, "anna", &cognito("app")?).await?;

@@ -133,6 +133,7 @@ impl Session {
         is_paused || self.draining || self.pending_move.is_some() || self.is_inbox_full()
     }
 
+    /// Whether reading is paused for the traffic limit. Clears a pause that has ended.
     fn is_paused(&mut self) -> bool {
         let paused = self
             .paused_until
@@ -280,6 +281,7 @@ impl Session {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
+        // `sm.handled` will increase by `pending`, the number of stanzas in the inbox that stream management counts.
         let pending = self.inbox.counted();
         self.ack_at_count = (pending > 0).then(|| sm.handled.wrapping_add(pending));
         // An earlier `<r/>` is still waiting. Each request gets its own answer, so send that one now.
@@ -309,6 +311,8 @@ impl Session {
     /// `<a/>` would believe that the failed message was stored.
     pub(super) fn send_acknowledgement(&mut self) {
         self.ack_deadline = None;
+        // In a cluster, an `<a/>` that covers only chat states may wait for a tick. This flag is set again when any other
+        // stanza is handled.
         self.is_ack_urgent = false;
         self.acks_due = self.acks_due.saturating_add(1);
         self.write_acknowledgements();
@@ -323,6 +327,7 @@ impl Session {
         if let (Some(sm), Some(stream)) = (&self.sm, self.stream.as_mut()) {
             let acknowledgement = format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled);
             (0..due).for_each(|_| stream.send(acknowledgement.as_bytes()));
+            // Only crash tests use this flag, to kill the server right after the `<a/>` has been written.
             self.has_unwritten_ack = true;
         }
         Progress::Some
@@ -343,9 +348,13 @@ impl Session {
         self.ack_requested_at = None;
         match sm.acknowledge(h) {
             Ok(paid) => {
+                // This counts the client's stanzas that were started while too much output was queued for it, and the session
+                // ends if there are too many. The acknowledgement shows that the client is reading, so the count starts again.
                 self.started_over_limit = 0;
+                // Push notifications depend on how far the client has acknowledged.
                 self.note_progress();
                 self.pay(paid.into_iter());
+                // Stanzas that were sent after the server's last `<r/>` may need another one.
                 self.request_acknowledgement();
                 Progress::Some
             }
@@ -432,10 +441,13 @@ impl Session {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
             self.detach();
             self.start_waiting();
+            // As for an inactive client, rooms on other members are notified that they can hold stanzas back.
             self.parts.presence.asleep(&self.handle);
             return Progress::Some;
         }
-        // A forwarded stream can end before the session has seen the confirmation of its last output.
+        // Without stream management, a stored message counts as delivered once it is written to the client's socket. If that
+        // socket is on another cluster member, that member confirms the writes, and the stream can end before the session has
+        // processed the last confirmation. Those messages are paid now, so that they are not delivered again.
         self.pay_confirmed();
         self.stream = None;
         if self.inbox.is_empty() {

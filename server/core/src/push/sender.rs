@@ -3,6 +3,13 @@
 //!
 //! An *event* is something that the device should learn of, such as a message, a call or a new *badge* (the unread count on the
 //! app's icon). It is *settled*, and leaves the queue, once it has been sent or needs no notification.
+//!
+//! A *silent* event has nothing to show. It makes the app connect, changes the badge, or *clears* a chat: it lets the app
+//! remove its notification for that chat. Calls are handled first, and interrupt the work on any other event.
+//!
+//! A device that receives a stanza over its XMPP connection needs no notification for it. The session does not report single
+//! stanzas, but only two times: when it queued the newest stanza that the client has acknowledged, and when it queued the
+//! oldest unacknowledged one. Whether an event's stanza has arrived is inferred from these times.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,13 +69,14 @@ impl Sender {
         loop {
             let pending = self.events.borrow_and_update().first().cloned();
             let Some(pending) = pending else {
+                // `finish` removes the device from the queue, unless an event has been added since the check above.
                 if self.push.queue.lock().finish(self.key) {
                     return;
                 }
                 continue;
             };
-            // If the account has moved to another member, that member takes over the event and writes its marker (a database
-            // row).
+            // If the account has moved to another cluster member, that member takes over the event. `false` tells it to write
+            // the event's *marker*, the database row from which an unsent notification is recovered after a crash.
             let has_moved =
                 self.push
                     .forward(&self.account, &[self.key.1], &pending.summary, false);
@@ -94,7 +102,8 @@ impl Sender {
                 }
                 Step::Failed => next_backoff(&mut backoff),
             };
-            // A new event ends the pause, but a flood of them must not cause a flood of attempts.
+            // The pause has two parts, so that a flood of events cannot cause a flood of attempts. Only a call ends the first
+            // part, which lasts up to `MIN_INTERVAL`. Any change of the events ends the rest.
             let _ = timeout(
                 wait.min(MIN_INTERVAL),
                 other_call(self.events.clone(), &pending),
@@ -130,16 +139,19 @@ impl Sender {
         let Some(device) = device.filter(|_| self.push.is_enabled(&self.account)) else {
             return Step::Settled;
         };
+        // A call that can still be answered is sent at once, even to a connected device.
         if pending.summary.is_ringing(now) {
             return Step::Send(account, device);
         }
+        // This is a registration for Apple's PushKit. iOS terminates an app that gets such a notification and does not ring.
         if device.is_for_calls() {
             return Step::Settled;
         }
         let current = self.push.session(&self.account, &device.resource);
         if pending.summary.is_badge() {
-            // A connected app sets its own badge, so only one that was sent from here (and is in `badges`) is corrected. A device
-            // that alerts its user for every notification gets none that only has a badge.
+            // `badges` has the last badge that a notification has set on each device. An app that is in use sets its own badge,
+            // so it gets a new one only if such a badge needs correcting. A device that alerts its user for every notification
+            // is never notified of a badge alone.
             let is_in_use =
                 current.is_some_and(|session| session.is_awake() && session.takes_messages());
             let is_set_by_app = is_in_use && self.push.badges.get(&self.key).is_none();
@@ -178,6 +190,7 @@ impl Sender {
             let is_due = !session.has_stream() || pending.since.elapsed() >= TAKEN_WITHIN;
             return is_due.then_some(true);
         }
+        // The session from the previous check counts too, because the client may have acknowledged the stanza and then left.
         let mut sessions = self.session.iter().chain(&current);
         if sessions.any(|session| has_acknowledged(session, pending)) {
             return Some(false);
@@ -189,6 +202,7 @@ impl Sender {
         let seconds = self.push.config.borrow().push.acknowledgement_seconds;
         let delivery_timeout = TAKEN_WITHIN.max(Duration::from_secs(seconds.into()));
         match session.push.unacknowledged_since() {
+            // The client has left a stanza unacknowledged for too long, so its connection is probably dead.
             Some(since) if since <= clock::timestamp().minus_seconds(seconds.into()) => Some(true),
             // Nothing is unacknowledged, so the stanza has arrived. Wait before assuming that, because a busy room delivers late.
             None if pending.since.elapsed() >= delivery_timeout => Some(false),
@@ -199,6 +213,7 @@ impl Sender {
     /// Whether a session is sent the stanza of an event. An app in the background often is connected, but not available.
     fn receives(&self, session: &SessionHandle, event: &Summary) -> bool {
         let chat = event.sender.bare_str();
+        // For a cleared chat, or an event from the account itself, any session is assumed to learn of it.
         if event.clears() || chat == session.bare.as_str() {
             return true;
         }
@@ -283,6 +298,7 @@ impl Sender {
         if let Err(error) = push.count_refusals(owner, device, &outcome).await {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");
         }
+        // Keep the minimum interval before the next notification.
         let _ = timeout(MIN_INTERVAL, other_call(self.events.clone(), pending)).await;
         None
     }
@@ -309,6 +325,8 @@ fn may_be_queued(session: &SessionHandle, pending: &PendingEvent) -> bool {
     since.is_some_and(|since| since <= latest)
 }
 
+/// Whether the client has acknowledged the event's stanza: it has acknowledged a stanza that was queued no earlier than the
+/// event happened, and no unacknowledged stanza is old enough to be the event's.
 fn has_acknowledged(session: &SessionHandle, pending: &PendingEvent) -> bool {
     session.push.acknowledged_to() >= Timestamp(pending.summary.at)
         && !may_be_queued(session, pending)

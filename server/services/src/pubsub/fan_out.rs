@@ -3,6 +3,13 @@
 //!
 //! A page is complete only when all members have answered. The node's next event therefore cannot overtake it, even if another
 //! member sends that event.
+//!
+//! The subscribers of one other member form a *part*. Addressees are referred to by their index in the page, and the result of
+//! `carry` is the indices of those whose copies must be retried.
+//!
+//! A *transient* notification goes only to online sessions. Any other is stored for its recipient, and must not be stored twice
+//! when the work of a failed member is repeated. For a short time after this member has taken over slots from a failed one,
+//! `peers.inherited()` returns a time. `Batch::deliver` then looks for a duplicate among the messages stored since that time.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -53,8 +60,8 @@ impl Part {
 /// Divides addressees into those whose copies this member delivers or forwards one by one, and the parts for other members.
 fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part)>) {
     let peers = &batch.shared.sessions.peers;
-    // After a takeover, the failed member may have sent this page already. The copies are then sent one by one, because only
-    // single messages are checked for duplicates.
+    // After a takeover, the failed member may have sent this page already. The copies are then sent one by one, because a part
+    // cannot ask its receiver to check for duplicates.
     let may_repeat = !batch.is_transient && peers.inherited().is_some();
     if !peers.is_member() || may_repeat {
         return (indices, Vec::new());
@@ -88,6 +95,8 @@ impl Notifier for Page<'_> {
         Box::pin(async move {
             let peers = &self.shared.sessions.peers;
             let batch = Batch::new(self.shared, to, message, only_online);
+            // `admit` leaves out the addressees that a host's isolation separates from the service, and all of them if the
+            // notification has expired.
             let (local, parts) = divide(&batch, batch.admit());
             let mut replies = Vec::new();
             for (run, part) in parts {
@@ -103,6 +112,7 @@ impl Notifier for Page<'_> {
                 };
                 replies.push((part.indices, peers.ask_directly(run, &notices)));
             }
+            // The parts are already on their way, so the other members deliver them while this one delivers the rest.
             let mut failed = batch.deliver(local, peers.inherited()).await;
             for (indices, answer) in replies {
                 match answer.get().await {
@@ -112,7 +122,8 @@ impl Notifier for Page<'_> {
                             failed.extend(indices.get(at).copied());
                         }
                     }
-                    // The member did not answer. Sent one by one, its copies wait until other members have taken over its
+                    // The member has failed or is stopping, and may have delivered some of its part. The copies are sent again
+                    // one by one, with a check for duplicates. Such copies wait until another member has taken over their
                     // accounts.
                     None => {
                         let since =
@@ -126,6 +137,7 @@ impl Notifier for Page<'_> {
         })
     }
 
+    /// Waits before a retry. Returns false early if the server is stopping or the node is moving to another member.
     fn pause(&self) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             let step: Duration = RETRY_PAUSE / CHECKS_PER_PAUSE;

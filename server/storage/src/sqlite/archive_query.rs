@@ -24,6 +24,7 @@ const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, co
 fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
     let kind = decode_kind(row.get(3)?);
     let stanza = stanza_of(blob(row, 6)?, row.get(7)?);
+    // `kind` and `bytes` are placeholders here. Decoding them can fail with the storage's own error, which is the inner result.
     let partial = ArchivedRow {
         pos: Position(row.get(0)?),
         at: Timestamp(row.get(1)?),
@@ -210,7 +211,9 @@ fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> S
     all.join(" AND ")
 }
 
-/// Only an archive that was copied from PostgreSQL has compact rows. A search reads all of them.
+/// Whether the owner has compact rows, which only an archive that was copied from PostgreSQL has. `archive_words` is
+/// PostgreSQL's search index for such rows, and is copied with them. Here it only shows that they exist: a search reads all of
+/// them.
 fn has_compact_rows(connection: &Connection, owner: AccountId) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM archive_words WHERE owner = ?1";
     Ok(optional(connection, sql, [owner.0], |_| Ok(()))?.is_some())
@@ -289,6 +292,11 @@ pub(super) fn page(
     })
 }
 
+/// Reads the owner's *watermark*: the position up to which its clients have acknowledged all debts (`acked_up_to`), and the
+/// acknowledged ranges above that (`acked_above`).
+///
+/// The position is stored in two places, and the higher one counts. Besides `archive_owner`, each new row can record it in the
+/// upper bits of its `flags`, which saves a write for each message. `newest_row_watermark!` reads it from the newest row.
 pub(super) fn watermark(connection: &Connection, owner: AccountId) -> Result<Watermark, Error> {
     let stored = optional(
         connection,
@@ -340,6 +348,8 @@ pub(super) fn debt_scan(
     })
 }
 
+/// Reads the debts after `after`, within `limit` and `bytes_max`, but at least one even if it is larger. The page's `up_to` is
+/// where the next page starts. An incomplete page can be empty, because only a limited number of rows is scanned.
 pub(super) fn debts(
     connection: &Connection,
     owner: AccountId,
@@ -371,11 +381,13 @@ pub(super) fn debts(
     Ok(page)
 }
 
+/// The number and size of the owner's first `rows_max` debts, separately for archived rows and the others.
 pub(super) fn debt_total(
     connection: &Connection,
     owner: AccountId,
     rows_max: u32,
 ) -> Result<DebtTotals, Error> {
+    // Scan more rows than are counted, because other rows, such as sent messages, are mixed in with the debts.
     let scan_rows = rows_max.saturating_add(DEBT_SCAN_ROWS_MAX);
     let debt_scan = debt_scan(connection, owner, Position(0), scan_rows)?;
     let sql = "SELECT coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes))), a.flags

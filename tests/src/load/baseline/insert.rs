@@ -1,5 +1,8 @@
 //! Inserts archive rows directly into PostgreSQL from a separate process. Each commit is one
 //! statement of binary UNNESTs, with the same number of messages as the server's commits.
+//!
+//! This is a baseline for the load tests: it shows what storing the messages costs without a server around it. The inserts run
+//! in a child process so that their CPU time can be measured alone.
 
 use std::time::{Duration, Instant};
 
@@ -23,6 +26,7 @@ const ACCOUNTS: u64 = 100;
 struct Done {
     messages: u64,
     seconds: f64,
+    /// The child's own CPU time per message, in microseconds.
     own_us: f64,
 }
 
@@ -58,6 +62,7 @@ fn statement<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
     let (mut owners, mut positions, mut stanzas) = (Vec::new(), Vec::new(), Vec::new());
     let (mut peers, mut resources, mut words) = (Vec::new(), Vec::new(), Vec::new());
     for n in (first..).take(batch as usize) {
+        // The accounts form pairs, in which the even one writes to the odd one.
         let from = n % (ACCOUNTS / 2) * 2;
         let to = from + 1;
         for (owner, peer, resource) in [(from, to, None), (to, from, Some("load"))] {
@@ -84,7 +89,10 @@ fn packed_stanza(n: u64, from: u64, to: u64) -> String {
     )
 }
 
-/// Inserts into Eider's own archive table.
+/// Inserts into Eider's own archive table. Each parameter is an array with one element per row. The last five columns are the
+/// same in all rows. `month` selects the partition, and counts from the year 0, so 24000 is January 2000, whose rows go to the
+/// default partition. `at` is a time in microseconds, `flags` 1 means archived, `kind` 0 is a normal message, and
+/// `unpacked_size` stands for the stanza's length before compression.
 const STATEMENT: &str = "
     INSERT INTO archive (owner, pos, peer, peer_resource, own_bytes, words, month, at, flags, kind, unpacked_size)
     SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::text[]), unnest($4::text[]),

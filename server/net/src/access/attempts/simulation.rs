@@ -1,4 +1,12 @@
-//! Simulates hours of logins by forgotten devices, account owners and attackers, and compares pacing with a plain limit.
+//! Simulates hours of logins to one account, and compares the server's limiter (`Attempts`) with a plain limit on failures.
+//!
+//! A *forgotten device* keeps retrying an old password. Under a plain limit it uses up the allowed failures, and locks the
+//! account's owner out. `Attempts` therefore *paces* such retries: it delays the response to a failure, and makes the next
+//! attempt wait for its *turn* before the password is checked. The wait ends early if more clients arrive than have failed,
+//! because one of them may be the owner. The tests check that the owner gets in sooner with pacing, and that an attacker gets
+//! no more guesses.
+//!
+//! No real time passes. A queue holds the time of each client's next step, and the simulation jumps from one to the next.
 //!
 //! `cargo test -p eider-net --lib simulation -- --nocapture` prints the numbers.
 
@@ -15,13 +23,14 @@ const LIMITS: AttemptLimits = AttemptLimits {
     concurrent_per_account: 1_000,
 };
 const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// These approximate the constants in `stream/check.rs`.
+/// How often a waiting attempt asks for its turn, and how long the server lets it wait. These approximate the constants in
+/// `stream/check.rs`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const TURN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The two ways of limiting attempts that are compared.
 enum Limiter {
-    /// A limit in windows that begin with their first failure, and nothing else.
+    /// A limit on the failures in a fixed window. The window began at `start`, and `wrong` passwords were checked in it.
     Plain {
         start: Instant,
         wrong: u32,
@@ -73,6 +82,8 @@ struct Simulation {
 }
 
 impl Simulation {
+    /// Advances one client by one step. With the plain limit, a whole connection takes one step. With pacing, the client takes
+    /// one to connect, one for each time that it asks for its turn again, and one to disconnect after a failure.
     fn step(
         &mut self,
         client: &SimulatedClient,
@@ -103,11 +114,13 @@ impl Simulation {
                     }
                     ClientState::AwaitsTurn(attempt, since) => (attempt, since),
                     ClientState::AwaitsResponse(attempt) => {
+                        // Dropping the attempt records how long the client's retry must wait for its turn.
                         drop(attempt);
                         return Some(client.retry_delay);
                     }
                 };
                 if let Err(wait) = attempt.try_take_turn(now) {
+                    // The client disconnects and retries later if it or the server would time out before `wait` ends.
                     let left = client.timeout.min(TURN_TIMEOUT).checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
                         return Some(client.retry_delay);
@@ -119,6 +132,9 @@ impl Simulation {
                     attempt.succeeded(now);
                     return None;
                 }
+                // `failed` returns an error if the limit refuses the attempt. The client then learns nothing about the
+                // password, so it does not count as checked. `None` means that the server has not seen the password, as with
+                // SCRAM.
                 let mut pause = Duration::ZERO;
                 for _ in 0..client.mechanisms {
                     if let Ok(delay) = attempt.failed(None, now) {
@@ -195,6 +211,7 @@ fn owners_wait(
             (device, seconds(1.7 * f64::from(number)))
         };
         let mut clients: Vec<_> = (0..devices).map(device).collect();
+        // Each run has the owner arrive at another point of the limit's window. Every second owner shares the devices' address.
         let arrival = seconds(150.0 + 47.0 * f64::from(owner));
         let owner = SimulatedClient {
             address: address(1 + owner % 2),

@@ -4,6 +4,15 @@
 //! database, and deletes the originals after a *grace time*. The owner's *placement* in the main database records the progress,
 //! and when more work is *due*. Each change is conditional on the placement's version, so a mover can stop at any point and two
 //! can run at once. To *drain* an archive database means to move all owners out of it, so that it can be removed.
+//!
+//! The mover works on an owner once the placement's `due_at` has passed. So 0 means at once, and NULL means that no work is
+//! left. `Placement::update` makes the conditional change. It binds `$1` and `$2` itself, so the parameters here start at `$3`.
+//!
+//! Either database may be restored from a backup, which is why deletions wait for the grace time. To notice a restore, both
+//! store the same *generation* number, which changes as the mover works. After a restore, an owner's copy may lack rows whose
+//! originals are already deleted. Such an owner is marked `is_missing`, and its database `has_missing`. The main database may
+//! also have forgotten a copy. A *sweep* finds such copies and *discards* them, which queues them for deletion after the grace
+//! time.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -38,7 +47,7 @@ pub struct MoveStep {
 /// Moves rows to, between and out of archive databases.
 pub struct ArchiveMover<'a> {
     pub(super) databases: &'a ArchiveDatabases,
-    /// The configured databases.
+    /// The main database's records of the configured archive databases.
     pub(super) registrations: Vec<Registration>,
     /// The databases that must not receive new rows, because some member cannot read them.
     pub withheld: Vec<String>,
@@ -48,6 +57,7 @@ pub struct ArchiveMover<'a> {
     pub(super) targets: Vec<String>,
     /// The approximate number of owners in each database.
     owner_counts: HashMap<String, i64>,
+    /// Rows from before this time are moved.
     pub(super) move_before: Timestamp,
     /// The last owner that was examined for rows to move, or `None` if all were.
     pub(super) examined_up_to: Option<i64>,
@@ -82,8 +92,15 @@ impl<'a> ArchiveMover<'a> {
         }
     }
 
-    /// Does a limited amount of work. Each new value of `before` examines all owners once. Originals are deleted when their copy
-    /// is older than `grace`, and copies when they have not been needed for that long.
+    /// Does a limited amount of work. Rows older than `before` are moved, and each new value of it examines all owners once.
+    /// Originals are deleted when their copy is older than `grace`, and copies when they have not been needed for that long.
+    ///
+    /// The step works on each database that can be prepared. Such a database is also a *target* for new rows, unless it is
+    /// unfit (for example read-only), withheld, being drained or missing rows. A change of the targets examines all owners
+    /// again too, because their rows may have a database to go to now.
+    ///
+    /// The query reads the main database's clock, and when an account's room messages were last erased (such an erasure has
+    /// `rooms` set). A new erasure starts a new sweep, which erases those messages from the copies of rooms too.
     pub fn step(
         &mut self,
         before: Timestamp,
@@ -143,8 +160,8 @@ impl<'a> ArchiveMover<'a> {
                 let worked = self.advance_due_owners(registration).await;
                 self.note_outcome(worked);
             }
-            // A new generation number in both databases lets a later step notice that one was restored to a state before this
-            // one.
+            // If this step has done any work, both databases get a new generation. Should one of them be restored to a state
+            // before this step, their numbers will differ.
             if self.result.more {
                 for registration in &usable {
                     let advanced = self.advance_generation(registration).await;
@@ -164,8 +181,8 @@ impl<'a> ArchiveMover<'a> {
         false
     }
 
-    /// Creates the tables of a database that no owner uses yet, and looks for a restore. The *claim* in between fails if the
-    /// servers of another copy of the main database are using this archive database.
+    /// Creates the tables of an archive database that no owner uses yet, and compares the generations to detect a restore. In
+    /// between, it *claims* the database. That fails if it is in use by servers that run on another copy of the main database.
     async fn prepare(&mut self, registration: &mut Registration) -> Result<(), Error> {
         let database = self.databases.named(&registration.name)?;
         database.check_not_failed()?;
@@ -182,6 +199,7 @@ impl<'a> ArchiveMover<'a> {
         self.databases.run_on_main(statement).await.map(drop)
     }
 
+    /// Counts the owners in each database. One that is moving between two databases counts for its destination.
     async fn count_owners(&mut self) -> Result<(), Error> {
         let sql = "SELECT coalesce(next_database, database), count(*) FROM archive_placement WHERE database IS NOT NULL GROUP BY 1";
         self.owner_counts.clear();
@@ -191,7 +209,8 @@ impl<'a> ArchiveMover<'a> {
         Ok(())
     }
 
-    /// The target with the fewest owners, except those from which an earlier copy of this owner is still being deleted.
+    /// Chooses the target with the fewest owners, and counts the owner there. A database that still has a discarded copy of
+    /// this owner is not chosen.
     pub(super) async fn choose_target(
         &mut self,
         owner: AccountId,
@@ -215,6 +234,7 @@ impl<'a> ArchiveMover<'a> {
         Ok(chosen)
     }
 
+    /// Does one batch of work for each of the database's owners that have been due longest.
     async fn advance_due_owners(&mut self, registration: &Registration) -> Result<(), Error> {
         let sql = format!(
             "SELECT owner FROM archive_placement JOIN archive_owner USING (owner)
@@ -246,13 +266,16 @@ impl<'a> ArchiveMover<'a> {
             .await
     }
 
-    /// Makes the owner due when the grace time of its next waiting rows ends.
+    /// Makes the owner due when the next rows can be deleted from its copy, or at once if none are waiting. This is for a copy
+    /// that cannot take new rows, because it still has other rows at their positions that a restored main database does not
+    /// know.
     pub(super) async fn wait_for_deletion(&self, placement: &Placement) -> Result<(), Error> {
         let due = placement.update("due_at = coalesce($3, 0)");
         self.update_main(due.bind(self.deletion_due)).await
     }
 
-    /// Whether the copy is too new for its original to be deleted. The owner is then due at the end of the grace time.
+    /// Whether the copy is too new for its original to be deleted. If so, the owner becomes due at the end of the grace time,
+    /// or earlier if a deletion from the copy is due before then. SQL's `least` ignores a NULL.
     pub(super) async fn waits_for_grace(&self, placement: &Placement) -> Result<bool, Error> {
         let end = placement.copied_at + self.grace.length;
         let waits = end > self.grace.now;
@@ -270,7 +293,8 @@ impl<'a> ArchiveMover<'a> {
         placement: &Placement,
     ) -> Result<(), Error> {
         self.deletion_due = None;
-        // Retractions and deletions are applied to the copy first. `None` means that they took up this batch.
+        // Retractions and deletions are applied to the copy first. `None` means that they took up this batch. Otherwise the
+        // result says whether the copy has exactly the rows that were moved to it.
         let Some(is_intact) = self.update_copy(placement, &placement.current).await? else {
             return Ok(());
         };
@@ -280,6 +304,9 @@ impl<'a> ArchiveMover<'a> {
                 .update_main(placement.update("is_missing = $3").bind(is_missing))
                 .await;
         }
+        // An owner with missing rows is only checked again later, in case the operator has restored them. `next` is the
+        // database to which a drain has begun to move the owner. If that drain was cancelled, `drain` must still run to abandon
+        // the move.
         if is_missing {
             self.postpone(placement).await
         } else if registration.is_draining || placement.next.is_some() {
@@ -295,6 +322,7 @@ impl<'a> ArchiveMover<'a> {
             // better backup.
             self.postpone(placement).await
         } else {
+            // Copy the next reserved rows, or delete their originals if all are copied.
             self.offload(placement).await
         }
     }
