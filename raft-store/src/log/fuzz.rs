@@ -1,6 +1,11 @@
 //! Fuzzes recovery with damaged files, and with damaged records in frames whose checksums are valid.
 //!
-//! The log is stored in files (segments) of checksummed frames. A frame's body is a list of records, such as votes and entries.
+//! The log is stored in files (segments) of checksummed frames. The body of a `Batch` frame is a list of records, such as votes
+//! and entries. A frame's checksum covers the *nonce*, a random value in the segment's header. Each batch also has a sequence
+//! number and a *chain* value, a hash that links it to the previous batch.
+//!
+//! Random damage to a file hardly ever gets past these checks. `fuzz_log_records` therefore mutates only the bodies, and builds
+//! valid frames around them, so that the damage reaches the code that reads records.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -45,7 +50,8 @@ fn entry(term: u64, index: u64) -> Entry {
     Entry { id, body }
 }
 
-/// The first segment of a log that holds each kind of record.
+/// The first segment of a log that holds entries, a vote, a truncation and a committed id. Entries 0 to 11 are written in term 1,
+/// and then 10 and 11 are discarded and written again in term 2.
 fn example() -> Vec<u8> {
     let disk = disk();
     let (log, jobs) = open(&disk).expect("begun");
@@ -122,6 +128,8 @@ fn open_twice(bytes: &[u8]) -> Option<Contents> {
 #[test]
 fn fuzz_log_file() {
     let whole = example();
+    // Leave out the unused zeros at the end of the segment, so that the mutations hit its contents. The extra bytes keep the
+    // padding of the last frame, whose size is a multiple of 8.
     let used = whole.iter().rposition(|byte| *byte != 0).expect("frames") + 8;
     let good = open_twice(&whole).expect("good");
     let examples = [whole[..used].to_vec()];
@@ -139,7 +147,8 @@ fn fuzz_log_file() {
     });
 }
 
-/// The length-prefixed bodies of a file's frames, for the fuzzer to mutate.
+/// The length-prefixed bodies of a file's batches, for the fuzzer to mutate. The other kind of frame, the seal, only shows that
+/// the earlier frames were synced, and is left out.
 fn bodies(whole: &[u8], nonce: &[u8; 16]) -> Vec<u8> {
     let mut to = Writer::new(SEGMENT_BYTES);
     let mut at = FRAMES_AT as usize;
@@ -152,7 +161,8 @@ fn bodies(whole: &[u8], nonce: &[u8; 16]) -> Vec<u8> {
     to.finish("bodies").expect("shorter than before")
 }
 
-/// A file of frames with these bodies, as long as they fit.
+/// The reverse of `bodies`: a segment with a valid frame for each body. It ends before a body that is malformed or does not fit,
+/// or that is empty and the last one.
 fn forged(header: &Header, bodies: &[u8]) -> Vec<u8> {
     let mut bytes = header.encode();
     bytes.resize(FRAMES_AT as usize, 0);

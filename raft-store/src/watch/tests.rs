@@ -1,7 +1,13 @@
 //! Applying a watch's events to a scan must equal a new scan, across compaction, backlogs and snapshot installs.
 //!
-//! The `Hub` delivers events to watches. A watch that has missed events gets `Resync`, and must scan again. A key is *orphaned*
-//! when the member process that owns it dies.
+//! The `Hub` delivers events to watches. Each event has a *revision*, which counts the changes to the state. The hub keeps the
+//! most recent events (`recent_bytes`) for watches that start at an earlier revision, and each watch has its own queue of unread
+//! events (`backlog_bytes`). If either is too small, the watch gets `Resync`, and must scan again and call `resume`.
+//!
+//! An *install* replaces the state with a snapshot. `installed` computes the events that lead from the old state to the new one,
+//! or returns `None`, for which `Hub::install` sends `Resync`. Either way, the hub forgets its recent events.
+//!
+//! A *run* is one process of a member, and its id is an `Incarnation`. A key is *orphaned* when the run that owns it dies.
 
 use super::*;
 use crate::entry::{
@@ -103,7 +109,8 @@ fn restored(state: &State) -> State {
         .state
 }
 
-/// Checks watchers against random entries, some of which arrive as snapshots. Returns the number of resyncs.
+/// Checks watchers against random entries, some of which arrive as snapshots. A snapshot that changes more than
+/// `difference_changes` keys causes a resync. Returns the number of resyncs.
 fn run(seed: u64, limits: HubLimits, difference_changes: usize) -> u32 {
     let mut world = World::new(seed, small_limits());
     let mut random = Random::new(seed ^ 0xff);
@@ -222,6 +229,7 @@ fn no_events_follow_a_resync_until_the_watch_resumes() {
         hub.publish(&[put("k", at)]);
         assert_eq!(revisions(&mut quick), [at]);
     }
+    // The third event overflowed the slow watch's queue. The resync replaces the two events before it.
     assert_eq!(revisions(&mut slow), [1003]);
     hub.publish(&[put("k", 6)]);
     hub.install(None, Revision(9));
@@ -230,11 +238,12 @@ fn no_events_follow_a_resync_until_the_watch_resumes() {
     hub.publish(&[put("k", 10)]);
     assert_eq!(revisions(&mut slow), [10]);
     assert_eq!(revisions(&mut quick), [1009]);
-    // A pending resync advances to the revision of an installed snapshot.
+    // Resuming from revision 3 causes a resync at 10, because the hub has forgotten the events before the install. While that
+    // resync is unread, the next install advances it to 20.
     slow.resume(Revision(3));
     hub.install(Some(&[put("k", 20)]), Revision(20));
     assert_eq!(revisions(&mut slow), [1020]);
-    // A revision left out is noticed.
+    // Revision 21 is skipped. The hub cannot know which key it changed, so even a watch of another prefix must resync.
     let mut watch = hub.watch(b"x", None).expect("room");
     hub.publish(&[put("k", 22), put("x", 23)]);
     assert_eq!(revisions(&mut watch), [1022]);
@@ -259,8 +268,12 @@ fn entry_with(command: InternalCommand, proposals: Vec<Proposal>) -> EntryBody {
     }
 }
 
+/// An install reports a run that was live in the old state and has died. It also reports a run that the old state never knew, if
+/// that run has died and left a key.
 #[test]
 fn an_install_tells_of_owners_that_came_and_went() {
+    // Registers a new run of member 1, which ends its previous run, `latest` (0 for none). The new run's id is the index of the
+    // entry, so the entries below start the runs 1, 2 and 3.
     let registration = |latest| {
         InternalCommand::Register(Registration {
             member: MemberId(1),
@@ -288,6 +301,7 @@ fn an_install_tells_of_owners_that_came_and_went() {
         lowest_unanswered: 1,
         op: Op::Write(write),
     };
+    // An entry's proposals are applied before its command, so run 2 writes its key just before it is ended.
     let new = apply(3, entry_with(registration(2), vec![proposal])).expect("in order");
     let events = installed(&old, &new, 10).expect("few changes");
     let orphaned = |run| state::Event::Orphaned {
@@ -325,6 +339,7 @@ fn watches_are_counted_and_end() {
     assert!(matches!(hub.watch(b"b", None), Err(Error::Closed)));
     drop(two);
     drop(_three);
+    // Dropped watches leave nothing behind in the hub's indexes of prefixes and of their lengths.
     let inner = hub.0.lock();
     assert!(inner.watchers.is_empty() && inner.lengths.is_empty());
 }

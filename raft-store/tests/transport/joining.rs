@@ -1,8 +1,13 @@
-//! Tests joining: a new member proves that it knows the cluster's *join secret*, and gets a certificate that binds its
-//! ID to its key.
+//! Tests joining: a new member proves that it knows the cluster's *join secret*, and gets a certificate that binds its ID to its
+//! key. It does so on its first connection, for example in `exchange_with`, which connects and sends data both ways.
 //!
-//! A member's `port` is its TLS transport. `port.found(resuming)` creates the cluster's CA (*authority*), or keeps it
-//! if `resuming`. The *registry* holds each member's key, and the CA *sealed* (encrypted) with the join secret.
+//! A member's `port` is its TLS transport. The *registry* stands in for the replicated store. It holds each member's key, and the
+//! cluster's CA (*authority*), *sealed* (encrypted) with the join secret. `port.attach` gives a member the registry, and starts
+//! the background task that maintains it.
+//!
+//! `port.found(resuming)` creates the CA, and keeps it on the member's own disk until that task has moved it to the registry. It
+//! creates none if the member still has such a CA on its disk. With `resuming`, which means that the member's cluster has already
+//! started, it instead creates none if the member has a certificate.
 
 use std::io::ErrorKind;
 
@@ -43,6 +48,7 @@ async fn the_founder_keeps_its_authority_over_a_kill_before_the_store_has_it() {
     drop(founder);
     disk.power_cut();
     let founder = Member::open(disk, date, &secret).await;
+    // The CA is still on the disk, because no registry was attached, so this call keeps it.
     founder.port.found(false).await.expect("founded before");
     let registry = std::sync::Arc::new(crate::member::MemoryRegistry::default());
     founder.port.attach(registry.clone());
@@ -72,7 +78,8 @@ async fn who_founds_has_an_authority_of_its_own() {
     let cluster = Cluster::found("founder").await;
     let member = cluster.unjoined_member("member").await;
     member.exchange_with(&cluster.founder).await;
-    // The cluster that it was joining is lost, and an operator lets it found another.
+    // The cluster that it was joining is lost, and an operator lets it found another. It has that cluster's certificate but not
+    // the key of its CA, so it must create a new CA.
     member.port.found(false).await.expect("founded");
     let registry = std::sync::Arc::new(crate::member::MemoryRegistry::default());
     member.port.attach(registry.clone());
@@ -81,6 +88,7 @@ async fn who_founds_has_an_authority_of_its_own() {
     let joiner = Member::open(disk("joiner"), Date::new(TODAY), &secrets).await;
     joiner.exchange_with(&member).await;
     let sealed = registry.encrypted_ca();
+    // Resuming keeps the new CA, so the certificate that the joiner got from it stays valid.
     member.port.found(true).await.expect("resumed");
     joiner.exchange_with(&member).await;
     assert_eq!(registry.encrypted_ca(), sealed);
@@ -105,7 +113,7 @@ async fn who_has_no_cluster_says_so() {
     let secret = [JoinSecret::mint(&SystemRandom)];
     let one = Member::open(disk("one"), Date::new(TODAY), &secret).await;
     let other = Member::open(disk("other"), Date::new(TODAY), &secret).await;
-    // Also when its store is open already.
+    // A member without a CA refuses connections whether it has a registry (`other`) or not (`one`).
     other
         .port
         .attach(std::sync::Arc::new(crate::member::MemoryRegistry::default()));
@@ -156,6 +164,8 @@ async fn a_removed_id_gets_no_certificate() {
     assert_eq!(error.expect("refused").kind(), ErrorKind::PermissionDenied);
 }
 
+/// A member accepts joins with any of its secrets. When its secrets change, it seals the CA with the first one, unless the CA is
+/// sealed with that one already. It can sign certificates only if one of its secrets decrypts the CA.
 #[tokio::test]
 async fn the_secret_is_rotated_without_a_gap() {
     let cluster = Cluster::found("founder").await;
@@ -181,7 +191,7 @@ async fn the_secret_is_rotated_without_a_gap() {
     }
     assert!(joins("a", &old, &member).await);
     assert!(joins("b", &new, &cluster.founder).await);
-    // Then each in turn seals with the new secret. All can sign certificates throughout.
+    // Then each in turn puts the new secret first. The first to do so seals the CA again. All can sign certificates throughout.
     let (_, before) = cluster.registry.encrypted_ca().expect("sealed");
     apply_secrets(&member, &[&new, &old]).await;
     for (name, secret) in [("c", &old), ("d", &new)] {

@@ -1,8 +1,15 @@
 //! Carries out the effects that a room's state machine returns.
 //!
-//! The state machine does no I/O: it answers each event with effects, such as stanzas to send and changes to store. A *frame* is
-//! one broadcast, and *followers* are the sessions of the room's subscribers (MUC/Sub). `done` reports a job's outcome to its
-//! sender; `Ok(0)` means handled, without an archive position.
+//! The state machine does no I/O: `apply` gives it an event, and it answers with effects, such as stanzas to send and changes to
+//! store. The room's `Task` carries them out in order. An effect can lead to another event, whose effects join the end of the
+//! queue.
+//!
+//! The task works on one *job* at a time, for example a stanza from a client. `done` reports the job's outcome to its sender;
+//! `Ok(0)` means handled, without an archive position. An effect that finishes the job in the background takes `done` with it, so
+//! that the sender waits for that work while the room goes on.
+//!
+//! A *frame* is one broadcast, and *followers* are the sessions of the room's subscribers (MUC/Sub). A client's *read position*
+//! says how far it has received the room's broadcasts, so that it can catch up from there.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -38,7 +45,20 @@ impl Task {
     }
 
     /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
-    /// If `Show` cannot read a joining client's block list, the client is removed, because its view would be incomplete.
+    ///
+    /// Four effects write to one client. `Answer` is a reply, which even a full mailbox accepts. `Show` gives a joining client
+    /// another occupant's presence or a message from the history, unless it blocks the sender. If its block list cannot be read,
+    /// the client is removed (`Event::Lost`), because its view would be incomplete. `Send` is any other stanza; if the mailbox
+    /// refuses an IQ, the room gets an error reply on the client's behalf. `Read` fetches the next page of missed messages for a
+    /// client that has fallen behind.
+    ///
+    /// Three answer a request in the background: `Account` from an occupant's account (for example with its vCard), `Archive`
+    /// from the room's archive, and `Card` with the room's own vCard.
+    ///
+    /// `Commit` archives a message before it is broadcast. `Store` writes a change of the room to the database, and returns it to
+    /// the state machine as an event. `Report` notifies absent members of a message; it is unrelated to abuse reports. It results
+    /// in `Post` effects, which are messages to accounts, and are sent in batches. `Publish` sends an event to the followers
+    /// only, and `Subscribed` tells the sessions of some accounts that their subscriptions have changed.
     async fn run_one_effect(
         &mut self,
         effect: Effect,
@@ -64,7 +84,7 @@ impl Task {
                     return self.apply(event);
                 }
             }
-            // An update of a client's own presence is no reason to wake an inactive phone.
+            // An update of a client's own presence is no reason to wake an inactive phone, so it is deferred.
             Effect::Send(to, stanza)
                 if stanza.kind() == Kind::Presence
                     && !delivery::is_unavailable_presence(&stanza)
@@ -77,7 +97,7 @@ impl Task {
             Effect::Read(to, read_position) => {
                 self.read_next_page(to, read_position, Duration::ZERO)
             }
-            // A message that is not archived (`false`) is sent at once, unless earlier ones still wait for their commit.
+            // A message that is not archived (`false`) is sent at once, unless it would overtake others that await their commit.
             Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
                 return self.broadcast_unstored(stanza, &from);
             }
@@ -110,6 +130,8 @@ impl Task {
         Effects::default()
     }
 
+    /// Answers an archive query in the background. `senders` says which real JIDs the requester may see, and `hidden` is the
+    /// position up to which the history is hidden from it.
     fn query_archive(
         &self,
         input: Incoming,
@@ -133,8 +155,11 @@ impl Task {
             return Effects::default();
         };
         let before = room.record_broadcast(frame);
-        // If the broadcast panics, the room is reloaded and the occupants continue from this position.
+        // `before` is the read position before this frame. If the broadcast panics, the room is reloaded and the occupants
+        // continue from there.
         self.broadcast_start = Some(before);
+        // `late` has the clients that did not get the frame with the others, for example because they are inactive or their
+        // mailbox is full. Each is handled separately: it normally catches up later, and is removed if it cannot.
         let late = delivery::broadcast(room, frame, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();
         for late in late {

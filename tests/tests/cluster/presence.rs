@@ -1,4 +1,9 @@
 //! Presence and occupant lists stay correct when homes move or fail.
+//!
+//! An account's or a room's *home* is the member that serves it. `pin` moves it to a given member, and waits for the move. A
+//! client can be connected to another member than its home. If the home is killed, `until_cut` waits until that member has closed
+//! the connection, and the client can then resume from its session's *mirror*, a backup on another member. `barrier` returns once
+//! the server has handled the client's earlier stanzas.
 
 use std::time::Duration;
 
@@ -45,7 +50,9 @@ async fn subscribe(viewer: &mut Client, contact: &mut Client) -> Result<()> {
     contact.barrier().await
 }
 
-/// Without the record, a crash of the contact's home would leave the contact online for the viewer.
+/// A *session record* is a database row from which the next home learns that it must send unavailable presence for a lost
+/// session. Without the record, a crash of the contact's home would leave the contact online for the viewer. A trigger delays the
+/// insert, so that presence which did not wait for it would arrive first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
@@ -68,7 +75,8 @@ async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> 
     Ok(())
 }
 
-/// The contact's home cannot know whether the presence reached the viewer's mirror before the crash.
+/// The contact's home cannot know whether the presence reached the viewer's mirror before the crash, so it sends the presence
+/// again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
@@ -92,7 +100,8 @@ async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()>
     viewer.until(has_left).await.map(drop)
 }
 
-/// The room's home dies with the newcomer's session, normally before it has stored the occupants.
+/// The room and the newcomer have the same home. It is killed, normally before it has stored the new list of occupants, so the
+/// room's next home may not know the newcomer whom the watcher has seen.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
@@ -136,7 +145,8 @@ async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Res
     }
 }
 
-/// Each arrival of the contact also clears the cached rosters at its new home.
+/// The viewer goes online again and again while the contact moves back and forth, and must get the contact's presence each time.
+/// A member clears its cached rosters whenever a slot arrives, so this also covers a cache that is cleared in the meantime.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn initial_presence_shows_a_contact_that_is_moving() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
@@ -166,6 +176,7 @@ async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> 
     let cluster = Cluster::start(2, "")?;
     let [mut sender, contact] = log_in_at_homes(&cluster, [0, 1]).await?;
     let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    // This makes every insert fail. `NOT VALID` skips the check of existing rows.
     let refuse = "ALTER TABLE pending_request ADD CHECK (false) NOT VALID";
     block_in_place(|| cluster.database.sql(database, refuse))?;
     let request = format!("<presence type='subscribe' to='{}'/>", bare_jid(&contact));
@@ -175,7 +186,9 @@ async fn a_subscription_request_that_another_home_cannot_store_is_returned() -> 
     Ok(())
 }
 
-/// Constraints stop a request and an approval between the two rosters, which is where a failing home leaves them.
+/// A subscription stanza changes the sender's roster first, and the recipient's side afterwards. A home that fails in between
+/// leaves only the first change. Temporary constraints in the database produce that state here, for a request and then for an
+/// approval.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Result<()> {
     let cluster = Cluster::start(3, "federation.return_seconds = 1")?;
@@ -192,8 +205,10 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
         client.barrier().await?;
     }
     let request = |to: &str| format!("<presence type='subscribe' to='{to}'/>");
+    // The contact's request arrives normally, and stays unanswered.
     contact.send(request(&account).as_bytes()).await?;
     sender.until(is("subscribe")).await?;
+    // The sender's request is recorded in its own roster, but cannot be stored for the contact.
     sql("ALTER TABLE pending_request ADD CONSTRAINT stop CHECK (false) NOT VALID")?;
     sender.send(request(&other).as_bytes()).await?;
     sender.until(is("error")).await?;
@@ -202,16 +217,21 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
     cluster.members[0].kill();
     until_cut(&mut sender).await?;
     let (mut again, _) = resume_session(&cluster.members[1], user, &sender).await?;
+    // The sender's new home finds the unanswered request in the roster, and sends it again. It first waits for lost sessions to
+    // return, which is why `return_seconds` is short.
     contact.until(is("subscribe")).await?;
-    // The new home cannot know whether the client got the contact's request.
+    // The new home cannot know whether the client got the contact's request, so it delivers that again too.
     again.until(is("subscribe")).await?;
 
+    // The approval changes the contact's roster, but the sender's roster cannot store its item for the contact.
     sql(&format!(
         "ALTER TABLE roster ADD CONSTRAINT stop CHECK (jid <> '{other}') NOT VALID"
     ))?;
     let approval = format!("<presence type='subscribed' to='{account}'/>");
     contact.send(approval.as_bytes()).await?;
     contact.until(is("error")).await?;
+    // A repeated approval is normally ignored. This one must be routed, because the sender's roster still awaits it. The sender
+    // then gets the contact's presence.
     sql("ALTER TABLE roster DROP CONSTRAINT stop")?;
     contact.send(approval.as_bytes()).await?;
     let from = Some(contact.jid.as_str());
@@ -221,7 +241,8 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
         .map(drop)
 }
 
-/// Checks that `hidden` sends `viewer` no presence, and that its active list refuses the viewer's message.
+/// Checks that `hidden` sends `viewer` no presence, and that its active privacy list refuses the viewer's message. `hidden` sends
+/// a message after its presence, so a leaked presence would arrive before that message.
 async fn stays_hidden(hidden: &mut Client, viewer: &mut Client, id: &str) -> Result<()> {
     let message =
         |to: &str| format!("<message type='chat' to='{to}' id='{id}'><body>hi</body></message>");

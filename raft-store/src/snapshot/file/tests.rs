@@ -1,7 +1,11 @@
 //! Snapshot round trips, and rejection of damaged files.
 //!
-//! A file is a 10-byte header followed by blocks, each with 13 bytes of framing. Blocks hold tagged *items*, the parts of the
-//! state. `World` applies seeded random entries to a state.
+//! A file is a 10-byte header followed by blocks, each with 13 bytes of framing that begin with the length of its body. Blocks
+//! hold tagged *items*, the parts of the state. Checksums protect the blocks. The *state hash*, which is in the first item,
+//! protects the contents, so that a file with valid checksums and wrong items is refused too.
+//!
+//! A *run* is one process of a member. The state has a *window* for each live run, with the results of its recent writes. `World`
+//! generates seeded random entries: `entry` only returns the next one, and `step` also applies it to `world.state`.
 
 use super::blocks::{Blocks, MAGIC, Source};
 use super::*;
@@ -52,8 +56,11 @@ fn a_restored_state_behaves_like_the_original() {
     }
 }
 
+/// A snapshot of many blocks is read back, but not by a build that is too old for it, or with its blocks out of order.
 #[test]
 fn many_blocks() {
+    // The *cluster format* is a version number in the state, separate from the file's format. The default limits allow only
+    // format 1. With these limits, the random entries below raise it to 2.
     let limits = Limits {
         format_known: 2,
         ..Limits::default()
@@ -65,6 +72,8 @@ fn many_blocks() {
         let (index, body) = world.entry();
         state.apply(index, &body).expect("in order");
     }
+    // Add about 3 MB of values. Only a live run's writes are applied, so they are made in the name of the first run that has a
+    // window. `sequence` serves as both the write's number and the entry's index, and starts above all that are in use.
     let runs: Vec<_> = state.windows().map(|(run, _)| run).collect();
     for sequence in 10_000..10_100u64 {
         use crate::entry::{Action, Expect, Op, Proposal, Write};
@@ -94,14 +103,14 @@ fn many_blocks() {
     assert!(bytes.len() > 8 * SNAPSHOT_BLOCK_BYTES);
     let loaded = load(&bytes, limits).expect("as written");
     assert_eq!(loaded.state.head(), state.head());
-    // An older build says why it does not start.
+    // A build that knows only cluster format 1 refuses the snapshot, and names the format as the reason.
     let refused = load(&bytes, Limits::default());
     let older = Error::ClusterFormat { found: 2, known: 1 };
     assert_eq!(
         refused.map(|_| ()).map_err(|error| error.to_string()),
         Err(older.to_string())
     );
-    // Two neighbouring blocks change places.
+    // Swap the first two blocks. Each still has a valid checksum, but carries the wrong number for its place.
     let length = |at: usize| {
         let field = bytes[at..at + 4].try_into().expect("four bytes");
         13 + u32::from_le_bytes(field) as usize
@@ -153,6 +162,7 @@ fn forged(items: &[(u8, Vec<u8>)]) -> Vec<u8> {
 /// The items of a snapshot.
 fn items(bytes: &[u8]) -> Vec<(u8, Vec<u8>)> {
     let mut from = bytes;
+    // `next` fills `block` and returns `None`, until it reaches the final block, which holds the hash of the file.
     let mut source = Source::begin(&mut from).expect("valid data");
     let (mut items, mut block) = (Vec::new(), Vec::new());
     while source.next(&mut block).expect("valid data").is_none() {
@@ -166,7 +176,9 @@ fn items(bytes: &[u8]) -> Vec<(u8, Vec<u8>)> {
     items
 }
 
-/// The items of a small state that has all kinds of them.
+/// The items of a small state that has all kinds of them: the state's summary (`HEAD`), the caller's metadata, a member, a
+/// removed member (`TOMBSTONE`), a window and a result in it, keys with their values (`CHUNK` for the first of a group, `RECORD`
+/// for the others), and a dead run that still owns keys (`ORPHAN`).
 fn all_kinds() -> Vec<(u8, Vec<u8>)> {
     let all = [
         HEAD, META, MEMBER, TOMBSTONE, WINDOW, RESULT, CHUNK, RECORD, ORPHAN,
@@ -178,7 +190,8 @@ fn all_kinds() -> Vec<(u8, Vec<u8>)> {
             world.step();
             let bytes = encoded_state(&world.state, b"m");
             let whole = items(&bytes);
-            // A partly cleaned-up dead owner: its id takes a byte or two, and is followed by the last key removed.
+            // A dead run's keys are removed in several steps. Once that has begun, its item has the last removed key after the
+            // run's id, which takes a byte or two. Require such an item, so that this field is tested too.
             let is_partly_cleaned =
                 |(tag, content): &(u8, Vec<u8>)| *tag == ORPHAN && content.len() > 3;
             let has = |kind: &u8| whole.iter().any(|(tag, _)| tag == kind);
@@ -219,7 +232,8 @@ fn inconsistent_content_is_refused() {
     // Any change of an item's content is seen: by its own checks, or by the state hash.
     for at in 0..whole.len() {
         for byte in 0..whole[at].1.len() {
-            // The state hash does not cover the applied index and the metadata. Only the file's checksums do.
+            // The state hash covers neither the metadata nor the index of the last applied entry, which is in bytes 8 to 15 of
+            // the head. Only the file's checksums protect them.
             if whole[at].0 == META || whole[at].0 == HEAD && (8..16).contains(&byte) {
                 continue;
             }
@@ -296,6 +310,7 @@ fn oversized_blocks_and_newer_formats_are_refused() {
             at: 10
         })
     ));
+    // A header with the file format 2, in little-endian order.
     let newer = [&MAGIC[..], &[2, 0]].concat();
     assert!(matches!(
         load(&newer, small_limits()),

@@ -1,4 +1,9 @@
-//! Uploaded files. ejabberd stores each as `DOCROOT/USER/SECRET/NAME`, which is also the end of its URL, and has no table of them.
+//! Uploaded files. ejabberd stores each as `DOCROOT/USER/SECRET/NAME`, which is also the end of its URL, and has no table of
+//! them.
+//!
+//! `USER` is derived from the account in a way that cannot be reversed. While the accounts are read, the possible directory names
+//! of each are therefore recorded in `held`, the reader's temporary database. After the whole dump, `uploads` walks the docroot,
+//! and looks up each file's `USER` there to find its owner.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,13 +16,16 @@ use crate::files;
 use crate::record::{Kind, Owner, Record, Upload};
 use crate::sink::{Error, Place};
 
+/// The table in `held` that maps a directory name to the host and localpart of each account that may own it.
 const DIRECTORIES: &str = "upload directories";
 const DEFAULT_URL_PATH: &str = "/upload";
 /// The number of names in the path of a file below the docroot.
 const DEPTH: usize = 3;
 
 impl Reader<'_> {
-    /// Remembers the account's directory for both values of `jid_in_url`: `sha1` and `node`.
+    /// Remembers the account's directory for both values of ejabberd's option `jid_in_url`, because the reader does not know
+    /// which was in use. With `sha1`, the name is the hash of the bare JID. With `node`, it is the localpart, with special
+    /// characters replaced.
     pub(super) fn hold_upload_directories(&mut self, owner: &Owner) -> Result<(), Error> {
         if self.source.uploads.is_none() {
             return Ok(());
@@ -32,13 +40,18 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Imports the files in the directory that `--uploads` names. All accounts must have been read.
     pub(super) fn uploads(&mut self) -> Result<(), Error> {
+        // The warnings below concern no particular line of the dump.
         self.line = 0;
         let Some(root) = &self.source.uploads else {
             return self
                 .warn("uploaded files are not imported: name ejabberd's docroot with --uploads");
         };
+        // An unreadable docroot fails the import. An unreadable directory below it is only reported as skipped.
         root.read_dir().map_err(|error| Error::read(root, error))?;
+        // The command can read several dumps, each with its own reader. If this dump had no table `users`, walking the docroot
+        // would only report every file as having no account.
         if self.source.is_one_of_several && !self.checked_tables.contains("users") {
             return self
                 .warn("this file has no accounts, so --uploads applies only to the other paths");
@@ -75,6 +88,8 @@ impl Reader<'_> {
         }
     }
 
+    /// Finds the owner of the file at `path`, and describes the file. The outer error ends the import. The inner error is the
+    /// reason to skip only this file.
     fn upload(
         &self,
         root: &Path,
@@ -83,11 +98,14 @@ impl Reader<'_> {
     ) -> Result<io::Result<(Owner, Upload)>, Error> {
         let accounts = self.held.with_key(DIRECTORIES, names[0])?;
         let accounts = || accounts.iter().map(|row| row.values::<2>());
+        // Several accounts can have the same directory name: `anna` on two hosts, or `a+b` and `a_b` on one. An account on the
+        // host that `--host` names is preferred.
         let named_host = self.source.host.as_deref();
         let preferred = accounts().find(|[host, _]| Some(*host) == named_host);
         let Some([host, user]) = preferred.or(accounts().next()) else {
             return Ok(Err(io::Error::other("its directory belongs to no account")));
         };
+        // The owner is ambiguous if another account matches too, unless `--host` rules that account out.
         if accounts()
             .any(|other| other != [host, user] && (preferred.is_none() || other[0] == host))
         {
@@ -111,11 +129,12 @@ impl Reader<'_> {
     }
 }
 
+/// Lists a directory. `files::inside` resolves symbolic links, and fails if the path then leaves the docroot.
 fn entries(root: &Path, directory: &Path) -> io::Result<std::fs::ReadDir> {
     files::inside(root, directory)?.read_dir()
 }
 
-/// The resolved path, the size and the time of a regular file.
+/// The resolved path, the size and the modification time (in microseconds since 1970) of a regular file.
 fn describe(root: &Path, path: &Path) -> io::Result<(PathBuf, u64, i64)> {
     let file = files::inside(root, path)?;
     let metadata = file.metadata()?;

@@ -1,8 +1,15 @@
 //! Archive queries on PostgreSQL: pages of messages, and debts (messages that no client has acknowledged yet).
 //!
 //! An *owner* is an account or a room, and a *position* numbers its rows. In the column `flags`, 1 means that a row is archived
-//! (visible to queries), and 2 that it is a delivery debt. Time increases with the position, except within a recorded *backward
-//! step* of the clock. `ClockSteps::around` widens a time to the two ends of such a step.
+//! (visible to queries), and 2 that it is a delivery debt. The flag 2 is not enough to tell an open debt: the owner's *watermark*
+//! says which positions are acknowledged, namely all up to `acked_up_to`, and the ranges in `acked_above`.
+//!
+//! The table is partitioned. The SQL function `archive_scan` reads an owner's rows in order, and opens only the partitions that
+//! have them. A `Scan` holds its arguments, and `Scan::statement` runs a query on its rows, as the table `scanned`. That takes
+//! the parameters `$1` to `$13`. A `Lease` is a connection from the pool.
+//!
+//! Time increases with the position, so a time range can be converted to position bounds. The exception is a recorded *backward
+//! step* of the clock, in which times repeat. `ClockSteps::around` widens a time to the two ends of such a step.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
@@ -19,13 +26,14 @@ use crate::{
 };
 
 const COLUMNS: &str = "pos, at, flags, kind, peer, peer_resource, stanza, unpacked_size";
-/// SQL for a row's stanza, whether it is in the row or shared. A large stanza is loaded only if the row is returned.
+/// SQL for a row's stanza. It is either in the row (`own_bytes`), or in the table `message`, where several rows can share it.
 pub(super) const STANZA: &str = "coalesce(own_bytes, message_bytes(message, month), '')";
-/// The size of the column `stanza` when it is unpacked.
+/// The size of the column `stanza` when it is unpacked. A packed (compressed) stanza has that size in `unpacked_size`.
 pub(super) const SIZE: &str = "coalesce(unpacked_size, octet_length(stanza))";
 /// Up to this limit, rows are counted with `archive_scan`. Beyond it, a plain query on all partitions is cheaper.
 const SCANNED_COUNT_MAX: i64 = 2_000;
 
+/// Decodes a row that starts with `COLUMNS`.
 pub(super) fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
     Ok(ArchivedRow {
         pos: Position(get(row, 0)?),
@@ -163,6 +171,8 @@ pub(super) async fn page(
     request: &PageRequest,
     steps: &ClockSteps,
 ) -> Result<ArchivePage, Error> {
+    // The count covers all matches, whereas the page starts at the *anchor*, the position from which the client continues. Each
+    // scan asks for one row more than its limit, to show whether there are more.
     let mut count_scan = Scan::new(
         owner,
         filter,
@@ -177,11 +187,13 @@ pub(super) async fn page(
         (Some(anchor), Direction::Backward) => scan.high = scan.high.min(anchor.0),
         (None, _) => {}
     }
+    // The full-text search runs first, and restricts the scan to the positions that it has found.
     if let Some(text) = &filter.text {
         scan.only = Some(scan.search(lease, text).await?);
     }
     let mut page = read_page(lease, &scan, request).await?;
     if request.count_max > 0 {
+        // A complete first page has all matches, which saves the second query.
         let count = if page.complete && request.anchor.is_none() {
             page.rows.len() as u64
         } else {
@@ -192,6 +204,7 @@ pub(super) async fn page(
     Ok(page)
 }
 
+/// Counts the scan's matching rows, up to its limit.
 async fn count(lease: &mut Lease, scan: &Scan<'_>) -> Result<u64, Error> {
     if let Some(text) = &scan.filter.text {
         return Ok(scan.search(lease, text).await?.len() as u64);
@@ -218,8 +231,9 @@ pub(super) async fn read_page(
 ) -> Result<ArchivePage, Error> {
     let order = order(request.direction);
     let bytes_max = i64::try_from(request.bytes_max).unwrap_or(i64::MAX);
-    // `scanned` has the scan's rows, and `candidates` is their number. `total` is the running size of their stanzas. Rows beyond
-    // `bytes_max` (`$14`) are left out, except the first.
+    // The subquery `s` adds the stanza to each of the scan's rows. `OFFSET 0` keeps the planner from merging it into `w`, and
+    // repeating the lookup for each use. `w` adds the number of scanned rows (`candidates`), and the running size of their
+    // stanzas (`total`). Rows beyond `bytes_max` (`$14`) are left out, except the first, so that paging always advances.
     let select = format!(
         "SELECT {COLUMNS}, candidates FROM (SELECT *, sum({SIZE}) OVER seen AS total, row_number() OVER seen AS number,
          count(*) OVER () AS candidates FROM (SELECT *, {STANZA} AS stanza FROM scanned ORDER BY pos {order} OFFSET 0) s
@@ -340,6 +354,7 @@ pub(super) async fn debts(
             candidates = get(row, 8)?;
         }
     }
+    // The page was cut before the end of the scan, so the next one must continue after the last returned debt.
     if candidates > page.rows.len() as i64 {
         page.up_to = page.rows.last().map_or(after, |row| row.pos);
         page.complete = false;

@@ -1,4 +1,8 @@
-//! The values that the pinned messages and replies contain.
+//! Sample values for the tests that pin the encoding of peer messages and their replies.
+//!
+//! Those tests encode the samples, and compare the bytes with `encoding.txt`, so that a new version stays compatible with older
+//! members. Changing a value here therefore fails them. The numbers and texts are arbitrary, and need not make sense together.
+//! Neighbouring fields mostly have different values, so that swapping two fields changes the bytes.
 
 use eider_base::slots::Slot;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -20,7 +24,8 @@ pub fn stanza() -> Stanza {
     Stanza::parse_stored(text.into()).expect("a stanza")
 }
 
-/// A stanza whose sender is neither an account nor a room, so its route has no `author`.
+/// A stanza from a bare domain. The tests also pin each message's *route*, the addresses by which it is ordered and counted. This
+/// sender is neither an account nor a room, so the route has no `author`.
 pub fn from_domain() -> Stanza {
     let text = "<iq from='far' type='result' id='1'/>";
     Stanza::parse_stored(text.into()).expect("a stanza")
@@ -30,6 +35,7 @@ pub fn slot(number: u16) -> Slot {
     Slot::numbered(number).expect("a slot")
 }
 
+/// A session, as it is described to other members.
 pub fn who() -> SessionDescriptor {
     SessionDescriptor {
         key: 300,
@@ -42,6 +48,8 @@ pub fn who() -> SessionDescriptor {
     }
 }
 
+/// The mark on a message that may be a resend. `failed` has the sessions that the client could not resume, each as the digest of
+/// its JID and its start time.
 pub fn doubt() -> Option<Doubt> {
     Some(Doubt {
         by: 6,
@@ -50,6 +58,8 @@ pub fn doubt() -> Option<Doubt> {
     })
 }
 
+/// What a sender's account does with its own copy of a private message in a room: it is archived for account 10, and sent as a
+/// carbon copy.
 pub fn kept() -> SenderCopy {
     SenderCopy {
         archive: Some(10),
@@ -57,20 +67,26 @@ pub fn kept() -> SenderCopy {
     }
 }
 
+/// An update of a session's mirror, its backup on another member.
 pub fn news() -> MirrorUpdate {
     MirrorUpdate {
         key: 1,
+        // The slot, the resumption id, the account's id, and the saved session.
         state: Some((slot(300), "id".into(), 2, "{}".into())),
         is_whole: true,
         is_inactive: false,
         handled: 3,
         acknowledged: 4,
+        // A stanza sent to the client, its archive position, and whether the server generated it.
         sent: vec![("<a/>".into(), Some(5), true)],
+        // The index of one of the session's rooms, and the position of the last message received from it.
         heard: vec![(6, 7)],
+        // The acknowledged archive positions: all up to 8, and the range from 9 to 10.
         paid: (8, vec![(9, 10)]),
     }
 }
 
+/// An anonymous session that moves to another member with its slot.
 pub fn moving() -> MovingSession {
     MovingSession {
         slot: slot(300),
@@ -100,6 +116,7 @@ pub fn session_info() -> SessionInfo {
     }
 }
 
+/// The reply to an administrator's request for the list of federated pairs of domains.
 pub fn federation_done() -> FederationReply {
     let pair = PairInfo {
         from: "h".into(),
@@ -117,6 +134,8 @@ pub fn federation_done() -> FederationReply {
     }
 }
 
+/// The replies to a presence subscription stanza. Each pair says what follows for the sender: the automatic answer, if any, and
+/// which of the recipient's presence it gets. Every variant of both types occurs.
 pub fn follows() -> [Option<SenderEffects>; 6] {
     [
         None,
@@ -128,6 +147,7 @@ pub fn follows() -> [Option<SenderEffects>; 6] {
     ]
 }
 
+/// The replies to a change of an account: each kind of error, and a success.
 pub fn change_results() -> impl Iterator<Item = Result<usize, ChangeError>> {
     let errors = [
         ChangeError::Exists,
