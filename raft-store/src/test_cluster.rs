@@ -1,4 +1,11 @@
 //! An in-process cluster whose links tests can cut, for tests that need several members but no network.
+//!
+//! The `Fabric` replaces the network: after a short delay, it calls the receiving member's request handler (`Server`) directly.
+//! Each `Member` is assembled from the store's real components on a simulated disk, and exposes them to the test.
+//!
+//! A write goes through those components as follows. It is registered in `Waiters` and pushed to the `Queue`. The `Proposer` task
+//! appends it to the log, or on a follower *forwards* it to the leader. Its result (*fate*) comes back through `Waiters`. Before
+//! a member can write, its `Registrar` task registers the run with the leader, which gives the run its number (*incarnation*).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -47,7 +54,7 @@ struct Inner {
     cut: BTreeSet<(MemberId, MemberId)>,
     /// The number of member starts so far.
     runs: u64,
-    /// Requests for a read index.
+    /// Requests for a read index: the leader's commit index, which a follower must have applied before a linearizable read.
     reads: u64,
     /// Batches of writes that followers sent to the leader.
     forwards: u64,
@@ -90,7 +97,8 @@ impl Fabric {
         self.0.lock().cut.clear();
     }
 
-    /// Makes all forwards fail with a refused connection, although the next one still reaches the leader.
+    /// Makes all forwards fail with a refused connection, although the next one still reaches the leader. A refusal thus does not
+    /// prove to the sender that its write was not applied.
     pub(crate) fn refuse_forwards(&self) {
         self.0.lock().refused_but_delivered = Some(1);
     }
@@ -206,11 +214,14 @@ pub(crate) struct Member {
     pub(crate) disk: SimDisk,
     /// Pauses or kills the member's tasks.
     pub(crate) gate: Arc<Gate>,
+    /// The handle to openraft.
     pub(crate) core: Core,
     pub(crate) waiters: Waiters,
     pub(crate) queue: Queue,
+    /// The linearizable reads that wait for a quorum to confirm the leader.
     pub(crate) rounds: Rounds,
     pub(crate) leases: Leases,
+    /// Transfers leadership to another member.
     pub(crate) hand_over: HandOver,
     fabric: Fabric,
 }
@@ -324,6 +335,8 @@ impl Member {
         }
     }
 
+    /// Starts the member's background tasks: proposing, registration, read rounds, stepping down when the disk is full, and the
+    /// renewal and expiry of leases.
     fn spawn_tasks(
         &self,
         tasks: &Tasks,

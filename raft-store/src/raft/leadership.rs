@@ -1,5 +1,14 @@
 //! Tracks the leader, and provides the core operations for elections and leadership transfer.
 //!
+//! The *core* is openraft's main task, and `Core` is this crate's handle to it. `peers()` holds what this member knows about the
+//! others, such as when each last answered. A *vote* is a term and a candidate. It is *committed* once a quorum has granted it,
+//! and then identifies a leader. Paths such as `engine/engine_impl.rs` below are in openraft's source.
+//!
+//! In a *leadership transfer*, the leader chooses the next leader, the *target*. Voters normally refuse other candidates for a
+//! while after they have heard from their leader, which is the leader's *lease*. To end that early, the leader and the other
+//! voters first store an uncommitted vote for the target in the next term (`take_vote`). The target then starts an election for
+//! that vote (`elect_as`).
+//!
 //! `Core::take_vote` stores a vote by calling `install_full_snapshot` with an empty snapshot. No other openraft call can do that: a
 //! vote request is refused while the leader's lease is valid (`engine/engine_impl.rs:307`), and an append under an uncommitted vote
 //! fails an assertion (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
@@ -12,9 +21,6 @@
 //! - A late or repeated message has a lower vote than the target's committed one, so it cannot depose the target. Under a later
 //!   leader it fails the check of the current leader.
 //! - If the target fails, the voters hold a vote without a lease, and elect a leader in the next term after the usual timeout.
-//!
-//! A *vote* is a term and a candidate. It is *committed* once a quorum has granted it, and then identifies a leader. The paths
-//! above are in openraft's source.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -81,7 +87,8 @@ impl Core {
         self.is_leading() && vote.node == self.member().0 && self.peers().has_quorum(vote)
     }
 
-    /// Whether `bytes` of a leader's entries fit in the log, leaving a reserve in case this member becomes the leader.
+    /// Whether `bytes` of a leader's entries fit in the log. Space for two appends of the maximum size stays in reserve, in case
+    /// this member becomes the leader and has to write entries of its own.
     pub(crate) fn has_room_for_entries(&self, bytes: usize) -> bool {
         let log = self.log();
         log.has_room(bytes + 2 * log.append_bytes())
@@ -117,6 +124,7 @@ impl Core {
         &self,
         precondition: impl FnOnce(&VoteState) -> bool,
     ) -> Option<bool> {
+        // This lock keeps other tasks from granting a vote or starting an election.
         let _voting = self.voting().await;
         if !precondition(&self.vote_state().await?) {
             return Some(false);
@@ -127,6 +135,7 @@ impl Core {
 
     /// Waits until all requests for `vote` have been answered or have failed, but no longer than `limit`.
     pub(crate) async fn votes_are_in(&self, vote: Vote, limit: Duration) {
+        // A candidate sends one request to each voter other than itself.
         let requests = self.membership().all_voters().len().saturating_sub(1);
         // A timeout is treated like completion.
         let _ = tokio::time::timeout(limit, self.peers().votes_are_in(vote, requests)).await;
@@ -195,6 +204,7 @@ impl Core {
         if self.is_barred(member) {
             return Err(Refused::Reverted);
         }
+        // A peer's *promises* are its highest vote, and the highest committed entry that it has acknowledged.
         match self.peers().promises.check_hello(hello) {
             Verdict::Good => Ok(()),
             // This may be a delayed hello from an earlier run. Only a repeated one bars the member.

@@ -1,9 +1,13 @@
-//! Checks that no member loses its lease while all running members are connected. This includes
-//! killing or pausing the leader, at most once per lease time.
+//! Checks that no member loses its lease while all running members are connected. That must hold even if another member, such as
+//! the leader, is killed or paused, provided that this happens at most once per lease time.
 //!
-//! A *run* is one process of a member, from start to exit. It is identified here by (member, start number). A *fault count*
-//! rises with each fault, so an unchanged count means that there was no new one. `World` is the simulated cluster, and
+//! The check polls `World`, the simulated cluster. A member counts as *running* only if its process exists and is not paused, so
+//! a kill and a pause look the same: the member disappears from the running ones. A newly lost lease is excused if, within the
+//! last lease time, the member had a fault or was not running, the cluster was unhealthy, or members disappeared twice. Otherwise
 //! `trace.violated` fails the test.
+//!
+//! A *run* is one process of a member, from start to exit. It is identified here by (member, start number). A *fault count* rises
+//! with each fault, so an unchanged count means that there was no new one, even between two polls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,9 +32,10 @@ struct LeaseCheck {
     links: LinkFaults,
     /// For each running member, when its fault count last changed, and that count.
     members: BTreeMap<MemberIndex, (Instant, FaultCount)>,
-    /// Runs that lost their lease during or soon after a fault.
+    /// Runs that had lost their lease at the previous check. Each loss is judged only once, when it is first seen.
     already_lost: BTreeSet<(MemberIndex, u64)>,
-    /// The last two times that a member was killed or paused, newest first. A link fault sets both.
+    /// The last two times that a member was killed or paused, newest first. The older one suspends the check for a lease time, so
+    /// a single kill or pause excuses nothing. A link fault or an unhealthy cluster sets both, and suspends it at once.
     last_disruptions: [Instant; 2],
 }
 
@@ -83,6 +88,7 @@ impl World {
         let members = all.map(|number| Some((number, self.fault_count_if_healthy(number)?)));
         let members: BTreeMap<MemberIndex, FaultCount> = members.collect::<Option<_>>()?;
         let ids: BTreeSet<u64> = members.keys().map(|number| self.id(*number).0).collect();
+        // While a change of membership is pending, the running members must be a quorum of each membership that may be in effect.
         let quorum = {
             let model = self.model.lock();
             let mut memberships = model.possible_memberships();
@@ -96,6 +102,7 @@ impl World {
             others.map(move |to| (*from, *to))
         });
         let faults = pairs.map(|(from, to)| {
+            // This is `None` while the link has an active fault.
             let faults = self.network.faults(self.id(from), self.id(to))?;
             Some(((from, to), faults))
         });

@@ -1,5 +1,9 @@
 //! The `[federation]` section: how remote servers are found and authenticated, their timeouts and queues, and the rules that
 //! allow or deny them.
+//!
+//! Several options have been renamed (see `aliases.rs`). Their Rust fields keep the old names, while messages and the reference
+//! use the new ones. For example, `pause_max_seconds` is shown as `retry_max_seconds`, and a rule's `proof` as `authentication`.
+//! A configuration may use either name. The validation here returns the old keys, which are translated before they are shown.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -171,7 +175,9 @@ impl Federation {
         self.name_server.as_ref()?.parse().ok()
     }
 
-    /// The retry delay after this many failures. `jitter` is a random fraction between 0 and 1.
+    /// The retry delay after this many failures. It starts at `pause_seconds`, and doubles with each further failure up to
+    /// `pause_max_seconds`. `jitter` is a random fraction between 0 and 1, which selects between half of that delay and all of
+    /// it.
     pub fn pause(&self, failures: u32, jitter: f64) -> Duration {
         let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
         let longest = f64::from(seconds.min(self.pause_max_seconds));
@@ -235,7 +241,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     faults
 }
 
-/// Adds the problems of the last entry in `domains`.
+/// Adds the problems of the last entry in `domains`. The earlier entries are passed to detect a duplicate name.
 fn domain_faults(domains: &[FederationDomain], faults: &mut Vec<Fault>) {
     let Some((domain, others)) = domains.split_last() else {
         return;
@@ -286,6 +292,8 @@ fn rule_faults(config: &Config, faults: &mut Vec<Fault>) {
                 );
             }
         }
+        // These options apply to a whole stream. A stream carries the stanzas of many accounts, so a rule that can select single
+        // accounts must not set them.
         let sets_stream_options =
             rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
         for (key, selector) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {

@@ -3,6 +3,15 @@
 //! The stream is one that this server opened, or a bidirectional one that the remote server opened (XEP-0288). The stream reads
 //! from the queue itself. The pair's task does the work that needs the database or DNS. Messages also stay in the database, in
 //! the *outbox*, until they are confirmed.
+//!
+//! Only a stanza that is in the outbox has an `outbox_seq`. Such stanzas are retried until they expire. All others get one
+//! connection attempt, and are *bounced* (returned to their senders with an error) if it fails. The outbox can hold more messages
+//! than fit into the queue in memory. `Queue::has_stored` then returns true, and the pair's task loads them as the queue empties.
+//!
+//! A single stanza can make the remote server close every stream with an error, which would block the stanzas behind it forever.
+//! After such a *break*, the next `SUSPECTS` stanzas are sent one at a time, each after the previous one is confirmed. The
+//! harmless ones get through, and the harmful one ends up first in the queue. After `BREAKS_MAX` breaks without progress, the
+//! first stanza is bounced.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -185,8 +194,8 @@ impl Pair {
     /// The pair's task: has queued stanzas sent or bounced, until the pair is idle or cancelled.
     pub fn run(self: Arc<Pair>, shared: Arc<Shared>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            // Since the last progress: `failures` counts failed attempts for the backoff, and `breaks` counts the streams that a
-            // stanza may have broken. After a break, stanzas are sent one at a time to find that stanza and bounce it.
+            // Since the last progress, `failures` counts the failed attempts for the backoff, and `breaks` counts the streams
+            // that a stanza may have broken.
             let (mut failures, mut breaks) = (0, 0);
             while !self.cancel.is_cancelled() {
                 // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
@@ -221,6 +230,7 @@ impl Pair {
                     continue;
                 }
                 failures += 1;
+                // Once the first stanza is bounced, the count of breaks starts again, and stanzas are no longer sent singly.
                 let bounce_first = breaks == BREAKS_MAX;
                 breaks %= BREAKS_MAX;
                 self.state.lock().is_bouncing = true;
@@ -236,6 +246,7 @@ impl Pair {
     /// Makes one connection attempt. Returns its failure, if any.
     async fn open(&self, shared: &Arc<Shared>) -> Option<Failure> {
         // The peer may open its own stream meanwhile. Our attempt continues, or both sides might abandon theirs.
+        // That stream needs the messages from the outbox, so they are still loaded during the attempt.
         let keep_reading_outbox = async {
             loop {
                 self.wake.notified().await;
@@ -298,6 +309,7 @@ impl Pair {
             }
             let error = failure.to_error();
             outbox::bounce(&*shared.arrivals, &shared.pending_deletes, given_up, &error).await;
+            // Bouncing has made room in the queue, so load more messages, which may have to be bounced too.
             if !self.read_outbox(shared).await {
                 return;
             }
@@ -318,6 +330,7 @@ impl Pair {
             }
             sleep_until(soonest).await;
         };
+        // The listener is created before the check, so that a stream that is added in between still ends the pause.
         let retry = self.retry.notified();
         if self.has_stream() {
             return;

@@ -1,7 +1,13 @@
-//! A room occupant, which talks in each room in turn and records what it receives. If it loses its session, it joins again and
-//! fetches the missed messages from the archives. A subscriber does the same without joining.
+//! A client of the message loss tests, which talks in each room in turn and records what it receives.
 //!
-//! A subscriber (MUC/Sub) that returns gets a *replay* of the messages that it missed, up to a configured limit.
+//! Its `Part` says how it takes part in the rooms. An `Occupant` joins them. If it loses its session, it joins again and fetches
+//! the missed messages from the archives. A subscriber (MUC/Sub) does not join. When it comes online, the server sends it a
+//! *replay* of the messages that it missed, up to a configured limit. A plain `Subscriber` relies on the replay alone. If the
+//! test limits the replay, subscribers are `ReadingSubscriber`s, which also read the archives at the start of each session.
+//!
+//! The struct `Occupant` runs the connection for all three parts, with one `RoomClient` for each room. The `Outbox` holds the
+//! client's messages until the server acknowledges them (XEP-0198), so that they can be sent again on the next stream. The
+//! `Record`, which all room clients share, has the outcome of each message. Everybody must receive the acknowledged ones.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -20,7 +26,7 @@ use crate::load::scanner::{attribute, contains};
 
 /// The pause between connection attempts.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
-/// If the replay is limited, a subscriber stays away until it has missed this many messages in one room.
+/// A reading subscriber stays away until it has missed this many messages in one room.
 const MESSAGES_TO_MISS: usize = 10;
 /// At the end, an occupant leaves after this much silence.
 const QUIET_TIME: Duration = Duration::from_secs(4);
@@ -32,7 +38,7 @@ pub struct Occupant {
     pub endpoints: Endpoints,
     pub account: u32,
     pub part: Part,
-    /// Whether it keeps reconnecting. Half the time it resumes, and otherwise it joins again.
+    /// Whether it keeps dropping its connection on purpose. Half the time it then resumes, and otherwise it starts a new session.
     pub flaps: bool,
     /// Whether it always tries to resume instead. A client that abandons its session misses the errors queued there, and sends
     /// a refused message again after later ones have been stored.
@@ -87,7 +93,7 @@ pub struct RoomClient {
     known_ids: HashSet<String>,
     /// The ids of the messages that the current session received live.
     live_ids: HashSet<String>,
-    /// Live messages that are held back until the archive query is complete.
+    /// Live messages that are held back until the archive query is complete, so that they are recorded after the older ones.
     held_back: Vec<(String, Message)>,
     /// Tells the current archive query from earlier ones, whose answers a resumed stream may still bring.
     last_request_id: u32,
@@ -127,6 +133,7 @@ impl RoomClient {
             .push((self.received.len(), format!("{time} {what}")));
     }
 
+    /// Starts to enter the room, and returns the stanza to send. Answers to earlier requests are ignored from now on.
     fn join_request(&mut self) -> String {
         self.log_event("enters");
         self.stage = Stage::Joining;
@@ -202,6 +209,7 @@ impl RoomClient {
                     self.accept_once(id, message);
                 }
             } else if contains(stanza, "<fin") || contains(stanza, "<subscribe") {
+                // This ends a page that is not the last, or answers a reading subscriber's request to subscribe.
                 return Some(self.next_page_query());
             }
         } else if is_failure {
@@ -222,7 +230,8 @@ impl RoomClient {
         None
     }
 
-    /// Records a live message. A client that resends a message gets the original reflection again.
+    /// Records a live message. The client's own messages do not count as duplicates, because the room answers a resent message by
+    /// sending the original copy to its sender again.
     fn receive_live(&mut self, id: String, message: Message) {
         let is_new = self.live_ids.insert(id.clone());
         if !is_new && message.sender != self.account {
@@ -398,7 +407,8 @@ impl Occupant {
         to_send.append(&mut state.to_send);
         state.to_send = to_send;
         if self.part != Part::Occupant {
-            // The presence must follow `Outbox::take`, which resets the count of sent stanzas. A resumed session may lack it.
+            // A subscriber sends presence to come online, even after a resumption, in case the earlier one was lost. This must
+            // follow `Outbox::take`, which resets the count of sent stanzas.
             connection.push_stanza("<presence/>");
         }
         for room_client in &mut state.room_clients {
@@ -442,7 +452,8 @@ impl Occupant {
             let awaits_answers = is_leaving && self.would_miss_errors(state);
             if is_leaving && !awaits_answers {
                 let has_answer = self.record.has_answer_since(self.account, began.into_std());
-                // Otherwise it might never finish joining on a busy machine.
+                // It never drops two streams in a row before one of its messages is answered. On a busy machine, it might
+                // otherwise never finish joining.
                 if has_answer || !state.has_dropped_unanswered {
                     state.has_dropped_unanswered = !has_answer;
                     return false;

@@ -1,4 +1,8 @@
-//! A host with `keep_together` has one slot on every member, and keeps the option until it is erased.
+//! Tests of the host option `keep_together`, which puts all of a host's accounts, rooms and pubsub nodes into one slot, so that
+//! one member serves them. Without it, a host is *spread* over many slots.
+//!
+//! Members must never disagree about a host's slots. The option can therefore be set only by the command that adds a new host,
+//! and the host keeps it until it is erased. A host that was only removed still has its data, and is not new.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -61,9 +65,10 @@ async fn only_a_new_host_gets_the_option_and_only_an_erasure_ends_it() -> Result
     reload(&server, WITHOUT_SHOP).await?;
     eider(&server, "host remove shop.test --erase").await?;
 
-    // What a crash leaves behind after the first step of adding the host.
+    // Adding a host with the option first reserves its name with a row in the state "erasing", in which no member begins to serve
+    // it. This recreates what a crash after that step leaves behind.
     server.terminate()?;
-    // State 2 means that the host is being erased.
+    // The state 2 is "erasing".
     rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?
         .execute_batch("INSERT INTO stored_host VALUES ('shop.test', 2, '{}')")?;
     server.run()?;
@@ -123,7 +128,8 @@ async fn talk(clients: &mut [Client], word: &str) -> Result<()> {
     Ok(())
 }
 
-/// Of two hosts whose users talk only to each other, only the spread one has traffic between members.
+/// Of two hosts whose users talk only to each other, only the spread one (`localhost`) has traffic between members. The caller
+/// has already had the users of `shop.test` talk.
 async fn check_traffic(cluster: &Cluster) -> Result<()> {
     let names: Vec<_> = (0..40).map(|n| format!("user{n}@localhost")).collect();
     let homes = cluster.homes_of(&names).await?;
@@ -171,6 +177,7 @@ async fn all_members_give_the_host_one_slot_however_they_learn_of_it() -> Result
     let [first, second, third] = [0, 1, 2].map(|at| &*cluster.members[at]);
     cluster.wait_until_fault_tolerant()?;
 
+    // One member serves the host from its configuration file, so it cannot confirm that it does not, and nothing is added.
     reload(second, WITH_SHOP).await?;
     refuses(first, ADD, "every running member must first confirm").await?;
     refuses(first, "host show shop.test", "there is no host").await?;
@@ -190,6 +197,7 @@ async fn all_members_give_the_host_one_slot_however_they_learn_of_it() -> Result
     let mut clients = join_room(&cluster, ["anna@shop.test", "bert@shop.test"]).await?;
     talk(&mut clients, "before").await?;
     check_traffic(&cluster).await?;
+    // Pinning the host to another member moves its accounts and its room together.
     let home = cluster.homes_of(&["shop.test".to_owned()]).await?;
     let status = cluster.status(0).await?;
     let mut members = status["members"].as_array().context("no members")?.iter();
@@ -197,6 +205,7 @@ async fn all_members_give_the_host_one_slot_however_they_learn_of_it() -> Result
     pin(&cluster, &other.context("no other member")?["member"]).await?;
     talk(&mut clients, "after").await?;
 
+    // The host keeps its slot if it is removed and added again. After an erasure, it is spread like any other.
     eider(second, "host remove shop.test").await?;
     eider(third, "host add shop.test --no-dns").await?;
     ensure!(slots(&cluster, "shop.test").await? == slot);

@@ -1,4 +1,9 @@
 //! Finds the people who would see a stanza, directly or through a room, so that the spam limits can count them.
+//!
+//! This server cannot tell whether a remote address belongs to a person or to a room, so it infers that from the stanza and from
+//! the session's *directed presence*. That is presence which the session has sent to one particular address, and the session
+//! keeps a list of those addresses. A room is joined with directed presence to `room@service/nickname`, so the list includes the
+//! session's own address in each remote room.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -64,6 +69,7 @@ pub fn addressees(
     let is_account = matches!(destination, Destination::Account(_));
     let mut all = SmallVec::<[Addressee; 1]>::new();
     let mut add = |jid: Jid, is_message: bool| {
+        // Servers, services and the sender's own account are not counted.
         if jid.localpart().is_some() && jid.bare_str() != from.bare.as_str() {
             all.push(Addressee::new(jid, is_message, stanza, destination));
         }
@@ -85,6 +91,7 @@ pub fn addressees(
                     _ => is_room || (is_forwarded && !has_body()),
                 };
             if !is_for_room && (!stanza.is_error() || has_body()) {
+                // All occupants share the room's bare JID, so only the full JID identifies the person.
                 let is_occupant = is_room || (!is_account && is_in_room(from, to));
                 let jid = if is_occupant {
                     to.clone()
@@ -98,8 +105,8 @@ pub fn addressees(
             }
         }
         Kind::Presence if !is_room => {
-            // Presence to a remote full JID may be a room join. A spammer can hardly use it to reach a person, whose resource
-            // would have to be guessed.
+            // Presence to a remote full JID may be a room join, or an update for a room that was joined earlier. A spammer can
+            // hardly use it to reach a person, whose resource would have to be guessed.
             let is_join = || {
                 !is_account
                     && !to.is_bare()
@@ -119,7 +126,8 @@ pub fn addressees(
     all
 }
 
-/// Whether the session has joined the remote room that `to` is an occupant of.
+/// Whether the session has joined the remote room that `to` is an occupant of. That is assumed if it has sent directed presence
+/// to another full JID with the same bare JID, which would be its own nickname there.
 fn is_in_room(from: &SessionHandle, to: &Jid) -> bool {
     let is_own_nick = |own: &Jid| own.bare_str() == to.bare_str() && !own.is_bare() && own != to;
     !to.is_bare() && from.has_directed(to.bare_str()) && from.directed().iter().any(is_own_nick)
@@ -133,7 +141,8 @@ fn is_silent(child: &Child<'_>) -> bool {
     ) || child.is("thread", ns::CLIENT)
 }
 
-/// The bare JIDs that a stanza asks a room to write to: those whom it adds, and an inviter whom it declines (XEP-0045 §7.8.2).
+/// The bare JIDs that a stanza asks a room to write to. These are the people whom it adds to the room (`entrants`), for example
+/// by an invitation or an affiliation, and an inviter whom it declines (XEP-0045 §7.8.2).
 fn invitees(stanza: &Stanza) -> Vec<Jid> {
     let mut all: Vec<Jid> = entrants(stanza)
         .into_iter()

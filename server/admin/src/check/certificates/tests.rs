@@ -1,4 +1,7 @@
 //! Tests of the certificate checks, on generated certificate files.
+//!
+//! Days are counted from 1970. `check` takes the configuration, the current time in seconds, and the names for which the running
+//! server already presents a certificate from a public CA. The files for those names do not matter.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -19,6 +22,7 @@ impl Drop for Folder {
     }
 }
 
+/// A temporary directory below `/tmp`. All users can enter its parents, which the test of key permissions needs.
 fn folder(name: &str) -> Folder {
     let path = permissions::public_test_path(name);
     std::fs::create_dir_all(&path).unwrap();
@@ -149,5 +153,6 @@ fn the_expiry_warning_scales_with_the_lifetime() {
     assert!(check(&config, 104 * DAY, &[]).is_empty());
     let late = check(&config, 105 * DAY + 1, &[]);
     assert_eq!(ids(&late), ["certificate-ends-soon"]);
+    // The file has expired by now, but the server has a certificate from a public CA for this name.
     assert!(check(&config, 107 * DAY, &["a.example".to_owned()]).is_empty());
 }
