@@ -1,8 +1,13 @@
-//! What the server makes of the batches of `eider import`: old ids, repetition, later passes, and old upload URLs.
+//! Tests how the server stores the batches of `eider import`: old message ids, repeated batches, later passes, and old upload
+//! URLs. The tests send batches directly to the control socket.
 //!
-//! A *batch* has records of one account or room, and a *pass* is one run of the command. Each batch here is marked as the last of
-//! its pass, so values that only earlier passes had can be removed. In the outcome, `stored` has the indexes of the records that
-//! were stored now. Those that are neither stored nor `skipped` had been imported before.
+//! A *batch* has records of one account or room, and a *pass* is one run of the command. A later pass follows the changes on the
+//! old server, but leaves alone what has been changed on Eider meanwhile. Each batch here is marked as its owner's last one in
+//! the pass. The server therefore removes the imported values, such as contacts and offline messages, that this pass has not
+//! contained, and counts them in `removed`. Archived messages are not removed in this way.
+//!
+//! The outcome names records by their index in the batch. `stored` has those that were stored now, `skipped` those that were
+//! refused, and `notes` those that were stored with a change. The others were already there.
 
 use anyhow::{Context, Result, bail, ensure};
 use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
@@ -66,6 +71,7 @@ fn contact(jid: &str, name: &str) -> Record {
     })
 }
 
+/// A message with this id on the old server, sent `seconds` after `BASE_TIME`. Its body is `text of ID`.
 fn message(id: &str, from: &str, seconds: i64) -> Message {
     Message {
         id: Some(id.to_owned()),
@@ -85,6 +91,7 @@ fn offline(id: &str, seconds: i64) -> Record {
     Record::Offline(message(id, "bert@far.example/desk", seconds))
 }
 
+/// Logs in as Anna, after giving her a password, which her imported account lacks.
 async fn log_in(server: &Server) -> Result<Client> {
     run(
         server,
@@ -130,7 +137,7 @@ pub async fn history(
     Ok((ids.map(str::to_owned).collect(), text(&all)))
 }
 
-/// Returns the records of the second pass.
+/// Imports Anna's account twice, with changes on both servers in between. Returns the records of the second pass.
 async fn two_passes(server: &Server) -> Result<Vec<Record>> {
     let config = [("pubsub#access_model".to_owned(), vec!["friends".to_owned()])].into();
     let first = [
@@ -155,6 +162,7 @@ async fn two_passes(server: &Server) -> Result<Vec<Record>> {
         offline("two", 2),
     ];
     let done = import(server, ANNA, 1, &first).await?;
+    // Record 4 is skipped for its invalid address. The node gets a note: its access model is unknown, and becomes `whitelist`.
     ensure!(done.stored == [0, 1, 2, 3, 5, 6, 7, 8, 9], "{done:?}");
     ensure!(done.skipped.len() == 1 && done.notes.len() == 1, "{done:?}");
     let again = import(server, ANNA, 1, &first).await?;
@@ -171,9 +179,12 @@ async fn two_passes(server: &Server) -> Result<Vec<Record>> {
         contact("renamed@far.example", "New"),
         contact("edited@far.example", "New"),
     ];
+    // The node, its item and both archived messages are unchanged, and get the indexes 3 to 6.
     second.extend_from_slice(&first[5..9]);
     second.extend([archived("three", 3), offline("three", 3)]);
     let done = import(server, ANNA, 2, &second).await?;
+    // The renamed contact and both copies of `three` are stored. The contact `gone` and the offline copy of `two` are removed.
+    // Record 2 is skipped, because that contact has been edited on Eider.
     ensure!(done.stored == [1, 7, 8] && done.removed == 2, "{done:?}");
     ensure!(
         done.skipped.len() == 1 && done.skipped[0].index == 2,
@@ -188,6 +199,8 @@ async fn an_account_follows_the_old_server(server: &Server) -> Result<()> {
     let asked = "<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>\
                  <iq type='get' id='c'><pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><configure node='n'/></pubsub></iq>\
                  <iq type='get' id='i'><pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='n'/></pubsub></iq><presence/>";
+    // The answers have both contacts' names, the node's item and its access model. The presence starts the delivery of offline
+    // messages: only `three` is left, with its old id and time.
     let got = text(&exchange(&mut anna, asked, "text of three").await?);
     for wanted in [
         "New",
@@ -203,6 +216,7 @@ async fn an_account_follows_the_old_server(server: &Server) -> Result<()> {
         !got.contains("Gone") && !got.contains("text of two"),
         "{got}"
     );
+    // The old ids work in archive queries: as the start of a page, in its results, and as the archive's first and last id.
     let (ids, all) = history(&mut anna, ANNA, "one").await?;
     ensure!(
         ids == ["two", "three"] && all.contains("<last>three<"),
@@ -220,13 +234,14 @@ async fn an_account_follows_the_old_server(server: &Server) -> Result<()> {
     let live = history(&mut anna, ANNA, "three").await?.0;
     ensure!(live.len() == 1 && live[0] != "one", "{live:?}");
 
-    // A pass after the user has arrived, with a message that is newer than the live one.
+    // A pass after Anna has begun to use Eider. The new records get the indexes 9 to 11. `four` is older than the live message
+    // and is inserted before it, whereas `five` is newer and is appended. The offline copy of `four` is delivered at once.
     second.extend([
         archived("four", 4),
         archived("five", 1 << 32),
         offline("four", 4),
     ]);
-    // Eider's own export has the live message too.
+    // An export from this server would contain the live message too. It is recognised by its id, and not stored again.
     second.push(archived(&live[0], 5));
     ensure!(import(server, ANNA, 3, &second).await?.stored == [9, 10, 11]);
     let got = text(&exchange(&mut anna, "", "text of four").await?);
@@ -266,12 +281,14 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
         Record::Archived(message("private", &format!("{ROOM}/nick"), 3)),
     ];
     let done = import(server, ROOM, 1, &records).await?;
+    // Record 3 is a private message, which is skipped because all occupants could read it in the room's archive.
     ensure!(done.stored == [0, 1, 2], "{done:?}");
     let mut anna = log_in(server).await?;
     let join = format!(
         "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
     );
     let got = text(&exchange(&mut anna, &join, "Old topic").await?);
+    // The history on joining has both messages, each with only its old id, and does not reveal the real address of a sender.
     ensure!(
         got.contains("'mine'") && got.contains("'spam'") && !got.contains("eve@"),
         "{got}"
@@ -282,7 +299,7 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
     );
     exchange(&mut anna, &retract, "taken-back").await?;
 
-    // The room is in use during this pass.
+    // The room is in use during this pass, which makes Anna its owner. She joins again, and can then moderate by an old id.
     let owner = Affiliation {
         jid: ANNA.to_owned(),
         affiliation: "owner".to_owned(),
@@ -298,6 +315,7 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
     );
     exchange(&mut anna, &moderate, "the-order").await?;
     let (ids, all) = history(&mut anna, ROOM, "").await?;
+    // Both messages are now tombstones with their old ids, followed by the retraction and the moderation.
     ensure!(
         ids.len() == 4 && ids[..2] == ["mine", "spam"] && !all.contains("text of"),
         "{all}"
@@ -305,6 +323,8 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
     Ok(())
 }
 
+/// Imported retractions apply to messages that were imported before. These batches belong to pass 2 again, so that the room's
+/// settings and its owner from that pass are not removed.
 async fn retractions_follow_the_old_server(server: &Server) -> Result<()> {
     let (eve, finn) = ("eve@far.example", "finn@far.example");
     let first = [("kept", 10), ("own", 11), ("rude", 12)];
@@ -313,6 +333,8 @@ async fn retractions_follow_the_old_server(server: &Server) -> Result<()> {
     let retract = |id: &str| format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
     let older = "<apply-to xmlns='urn:xmpp:fasten:0' id='rude'><moderated xmlns='urn:xmpp:message-moderate:0'>\
                  <retract xmlns='urn:xmpp:message-retract:0'/></moderated></apply-to>";
+    // Finn may not retract Eve's message. Eve retracts her own, twice. Anna, the room's owner, moderates a message in the format
+    // of an older version of XEP-0425.
     let second = [
         room_message("r1", finn, 13, &retract("kept")),
         room_message("r2", eve, 14, &retract("own")),
@@ -342,6 +364,7 @@ async fn what_is_removed_stays_removed(server: &Server) -> Result<()> {
         done.refused
             .is_some_and(|reason| reason.contains("--recreate"))
     );
+    // The imported room is replaced by one of the same name that Eve owns. An import must not write into that.
     server.add_accounts(&["eve".to_owned()], PASSWORD).await?;
     run(server, &format!("room destroy {ROOM}"), "").await?;
     run(
@@ -372,6 +395,7 @@ async fn what_is_erased_stays_erased(server: &Server) -> Result<()> {
     Ok(())
 }
 
+/// Runs all steps on one server. Each builds on the state that the earlier ones have left.
 async fn passes(server: &Server) -> Result<()> {
     an_account_follows_the_old_server(server).await?;
     a_room_keeps_its_ids(server).await?;
@@ -390,6 +414,7 @@ async fn passes_through_another_member() -> Result<()> {
     let cluster = tokio::task::block_in_place(|| Cluster::start(2, ""))?;
     tokio::task::block_in_place(|| cluster.await_balanced())?;
     let home = cluster.homes_of(&[ANNA.to_owned()]).await?.remove(0);
+    // Use the member that is not Anna's home, so that her batches must be forwarded.
     let is_home = cluster.status(0).await?["member"] == home;
     passes(&cluster.members[usize::from(is_home)]).await
 }

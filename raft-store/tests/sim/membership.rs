@@ -1,8 +1,13 @@
-//! End-to-end membership tests. Each script changes a cluster under client load, with timing drawn
-//! from the seed.
+//! End-to-end membership tests. Each *script* is an async function that changes a simulated cluster under client load, with
+//! timing drawn from a seed. The scripts are in the submodules. This file runs them, and has the steps that they share.
 //!
-//! `World` is the simulated cluster, and `trace.violated` fails the test. A *learner* is a member that does not vote. A
-//! process has an *incarnation* once it has registered with the cluster.
+//! `World` is the simulated cluster, whose members are numbered from 0. Its `model` follows what the members report, and knows
+//! the committed entries and the membership. `trace.violated` fails the test. `kill(number, false)` kills a process without
+//! cutting its machine's power. Each process has a `gate` through which its tasks run, so that they are paused or killed together
+//! with it.
+//!
+//! A *learner* is a member that does not vote. A process has an *incarnation* once it has registered with the cluster. The
+//! leader's `next_step` is a text in its status, which names the membership change that it will make next.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -51,7 +56,9 @@ pub struct Script {
     pub run: fn(World) -> Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
-/// Derives the cluster's settings from the seed.
+/// Derives the cluster's settings from the seed: how often snapshots are taken, how much of the log is kept, and how slow disks
+/// and the network are. A setting moves to its next choice every `divisor` seeds, so that consecutive seeds try different
+/// combinations.
 fn shape(members: usize, seed: u64) -> Shape {
     let choose = |divisor: u64, choices: &[u64]| choices[(seed / divisor) as usize % choices.len()];
     Shape {
@@ -120,6 +127,7 @@ impl World {
         let is_settled = || self.next_step_starts_with("nothing to do");
         self.wait_until("the leader has no change pending", TIMEOUT, is_settled)
             .await;
+        // Three clients, each of which pauses for 100 ms on average between its requests.
         for number in 0..3 {
             tokio::spawn(Client::new(self, number, 100).run());
         }
@@ -150,6 +158,7 @@ impl World {
         let all: BTreeSet<MemberIndex> = all.into_iter().collect();
         let is_settled = || {
             let (voters, learners) = self.model.lock().voters_and_learners();
+            // There are two sets of voters while a change of the voters is still in progress.
             let [voters] = &voters[..] else {
                 return false;
             };
@@ -184,7 +193,7 @@ impl World {
         next.is_some_and(|next| next.starts_with(step))
     }
 
-    /// Removes a member, asking `by`.
+    /// Makes the member `by` request the removal of `member`, and reports a violation unless that succeeds.
     pub async fn remove_member(&self, by: MemberIndex, member: MemberIndex) {
         let (Some(process), id) = (self.active_process(by), self.id(member)) else {
             self.trace.violated(format!("{by} is not up"));

@@ -1,7 +1,9 @@
 //! Links and hooks end with their creator's right, and one host cannot take over the administrator of another.
 //!
-//! A link is an invitation or a password reset link. A *paused* link answers 404, and a paused hook is not called, but its events
-//! wait. `eider hook adopt` makes the caller the hook's creator, which is `system user` on the command line.
+//! A link is an invitation or a password reset link. Links and hooks record their creator, an administrator's account or an API
+//! token, and are *paused* if that creator loses the right to create them. A paused link answers 404. A paused hook is not
+//! called, but its events wait. `eider hook adopt` makes the caller the hook's creator, which is `system user` on the command
+//! line.
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, Webhook};
@@ -12,7 +14,7 @@ use crate::pages::get;
 
 const LOOPBACK: &str = "hook_api.networks = ['127.0.0.1/32']\n";
 
-/// Two hosts with these `admins`.
+/// The configuration of two hosts. `first` lists the administrators of `localhost`, and `second` those of `other.localhost`.
 fn hosts(first: &str, second: &str) -> String {
     format!(
         "hosts = [{{ name = 'localhost', admins = [{first}], console_login = true }},
@@ -95,6 +97,7 @@ async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
     eider(&server, "user enable root@localhost").await?;
     get(&server, &path, "").await?.expect(200, &[]);
 
+    // A new account with the same name does not get the old one's links back.
     eider(&server, "user remove root@localhost").await?;
     eider(&server, "user add root@localhost").await?;
     get(&server, &path, "").await?.expect(404, &[]);
@@ -113,6 +116,7 @@ async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_only_reset_links(
     get(&server, &reset, "").await?.expect(404, &[]);
     get(&server, &invited, "").await?.expect(200, &[]);
 
+    // Revoking the token ends the invitation too, even if a new token gets the same name.
     eider(&server, "token remove app").await?;
     server.token("app --scope all").await?;
     get(&server, &invited, "").await?.expect(404, &[]);
@@ -153,9 +157,12 @@ async fn the_hook_of_a_removed_administrator_is_paused_until_it_is_adopted() -> 
     set_admins(&server, "", "").await?;
     ensure!(only(&server, "hook")?["paused"].is_string());
 
+    // A new administrator with the same name is not the hook's creator, so the hook stays paused.
     eider(&server, "user remove root@localhost").await?;
     set_admins(&server, "'root@localhost'", "").await?;
     eider(&server, "user add root@localhost").await?;
+    // Removing and adding root has queued events for the hook. They are deleted while the server is stopped, because the check
+    // below expects its own event to be the only one.
     server.terminate()?;
     let file = server.directory.join("data/eider.sqlite");
     rusqlite::Connection::open(file)?.execute_batch("DELETE FROM hook_event")?;
@@ -188,6 +195,8 @@ async fn the_hook_of_a_revoked_token_is_paused_on_all_members() -> Result<()> {
 #[tokio::test]
 async fn a_host_cannot_take_over_the_administrator_of_another() -> Result<()> {
     let server = start().await?;
+    // Anna and a future account of `localhost` administer the other host. A token for `localhost` alone may disable or remove
+    // them, but is refused anything that could let it log in as one of them.
     set_admins(&server, "", "'anna@localhost', 'future@localhost'").await?;
     let token = server.token("one --scope all --host localhost").await?;
     let password = |account: &str| json!({ "account": account, "password": "another-password" });

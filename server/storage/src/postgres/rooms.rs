@@ -1,9 +1,18 @@
 //! Rooms on PostgreSQL.
 //!
-//! A room owns an archive as an account does, so its id is an `AccountId`, and `removed_account` queues its archive for deletion.
-//! `room_gone` reserves the name of a destroyed room. In `room_occupant`, the column `heard` is the archive position up to which
-//! an occupant was sent all messages, and `live` says whether it was also sent all joins and leaves. In `room_affiliation`,
-//! `nodes` has a bit for each kind of event of a MUC/Sub subscription, and is null without one.
+//! A room owns an archive as an account does, so its id is an `AccountId`. Its messages are numbered by *position*. When the room
+//! is destroyed, `removed_account` queues its archive for deletion, and `room_gone` can reserve its name.
+//!
+//! `room_affiliation` has a row for each JID with an affiliation, a reserved nickname, hats or a MUC/Sub subscription. `since` is
+//! the archive's last position when the JID became a member or a subscriber. `nodes` has a bit for each subscribed kind of event,
+//! and is null without a subscription. `subscribed_after` is the position at which the subscription to messages began, and
+//! `delivered` the one up to which its messages are known to have been received.
+//!
+//! `room_occupant` keeps a room's occupants over a restart. `heard` is the position up to which an occupant was sent all
+//! messages, and `live` says whether it was also sent all joins and leaves.
+//!
+//! A room's oldest messages may be in an *archive database*, an additional PostgreSQL database. In `archive_placement`, those are
+//! the positions above `deleted_up_to` and up to `moved_up_to`.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +31,7 @@ use crate::{
     RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed, Timestamp,
 };
 
+// The query for the rooms that meet a condition, with the columns that `record` reads.
 macro_rules! room {
     ($condition:literal) => {
         concat!(
@@ -46,7 +56,7 @@ fn record(row: &PgRow) -> Result<RoomRecord, Error> {
     })
 }
 
-/// Reads the columns from `first` on.
+/// Reads the eight columns of an affiliation, starting at the index `first`.
 fn affiliation(row: &PgRow, first: usize) -> Result<RoomAffiliation, Error> {
     let nodes: Option<i64> = get(row, first + 6)?;
     let after = Position(get(row, first + 7)?);
@@ -61,6 +71,8 @@ fn affiliation(row: &PgRow, first: usize) -> Result<RoomAffiliation, Error> {
     })
 }
 
+/// Reads a row of the query `memberships`: a room, the account's affiliation, the room's address, and three positions. `last` is
+/// the newest one in the room's archive, and `floor` the newest one that retention has deleted.
 fn membership(row: &PgRow) -> Result<RoomMembership, Error> {
     Ok(RoomMembership {
         room: record(row)?,
@@ -163,6 +175,8 @@ async fn change(
     let numbers = |of: fn(&RoomAffiliation) -> Option<i64>| -> Vec<_> {
         upserts.iter().map(|new| of(new)).collect()
     };
+    // `there` locks the room's row, so that the room cannot be destroyed meanwhile. If the room does not exist, nothing is
+    // changed and no row is returned. `gone` deletes the entries with nothing left to store, and `kept` writes the others.
     let sql = "WITH there AS (SELECT id FROM room WHERE id = $1 FOR NO KEY UPDATE),
                gone AS (DELETE FROM room_affiliation a USING there WHERE a.room = there.id AND a.jid = ANY ($2)),
                kept AS (INSERT INTO room_affiliation (room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after)
@@ -192,7 +206,7 @@ async fn change(
     }
 }
 
-/// Ends a transaction. If the change has succeeded, its events are committed with it.
+/// Ends a transaction. If the change has succeeded, its events for webhooks are committed with it.
 async fn end<T: Send>(
     lease: &mut Lease,
     result: Result<T, Error>,
@@ -454,9 +468,10 @@ impl Rooms for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomRecord>, Error> {
-        // Selects the rooms that may have a message of the sender: in an archive database, in a past month (`archive_span`), or
-        // in a recent one. `has_peer` then checks each of them.
-        // `OFFSET 0` keeps the planner from turning this into a join that scans the whole archive.
+        // The query selects the rooms that may have a message of the sender, who is the `peer` of an archive row. It cannot look
+        // into archive databases, so every room with messages there qualifies. For the months before `closed_below`,
+        // `archive_span` lists each room's peers, and only later months are searched in `archive` itself. `has_peer` then checks
+        // each room. `OFFSET 0` keeps the planner from turning a subquery into a join that scans the whole archive.
         let sql = room!(
             "service = $1 AND name > $2
              AND (EXISTS (SELECT FROM archive_placement WHERE owner = room.id AND moved_up_to > deleted_up_to)
@@ -465,6 +480,7 @@ impl Rooms for Postgres {
              AND month >= (SELECT closed_below FROM archive_months) OFFSET 0)) ORDER BY name LIMIT $4"
         );
         let (mut rooms, mut after) = (Vec::new(), after.to_owned());
+        // `has_peer` can reject rooms, so more are read until there are no more, or the list is full and the limit is 0.
         loop {
             let statement = sqlx::query(sql)
                 .bind(service)
@@ -493,6 +509,7 @@ impl Rooms for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error> {
+        // `LAST_POSITION` is 0 for an archive without rows. As NULL, it makes the query use the room's `floor` instead.
         let newest = format!("nullif({LAST_POSITION}, 0)");
         let statement = sqlx::query(AssertSqlSafe(memberships(&newest)))
             .bind(jid)
@@ -509,9 +526,10 @@ impl Rooms for Postgres {
         after: Position,
         count: u32,
     ) -> Result<Position, Error> {
-        // Read `count` + 1 rows backward (`true`) from the end. If there are that many, the oldest is the answer. Otherwise the
-        // rest is counted back from `moved_up_to`, the last position in an archive database. Rows there are assumed to have
-        // consecutive positions, which can only shorten the replay.
+        // The result is the position just before the newest `count` messages, or `after` if that is later. The query reads
+        // `count` + 1 rows backward (`true`) from the end. If there are that many, the oldest is the answer. Otherwise the rest
+        // is counted back from `moved_up_to`, the last position in an archive database. Rows there are assumed to have
+        // consecutive positions, which can only shorten the replay. Without such rows, the answer is `after`.
         let sql = "SELECT CASE WHEN count(*) > $3 THEN min(pos)
                    ELSE greatest($2, (SELECT moved_up_to FROM archive_placement WHERE owner = $1) - $3 + count(*)) END
                    FROM (SELECT pos FROM archive_scan($1, $2, 9223372036854775807, true, $3 + 1)

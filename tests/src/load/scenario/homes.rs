@@ -1,5 +1,12 @@
-//! Measures the cost of cross-member traffic, and how throughput scales with members. Every client
-//! connects to its home; `hop` measures the other case.
+//! Measures the cost of traffic between a cluster's members, and how throughput scales with their number.
+//!
+//! An account's or a room's *home* is the member that serves it. Here every client connects to its home; the scenario `hop`
+//! measures clients that connect to another member. Accounts are hashed to homes, so a cluster gets several times as many
+//! accounts as are needed, and the test picks those that have the homes it wants.
+//!
+//! For chat and for a room, the report gets two rows. In the baseline, `one home`, the people who talk to each other share a
+//! home. In the row `eider`, they have different homes. Presence has only the second row. These costs are measured without and
+//! with *mirrors*, the copies of sessions on other members that let clients resume after a failover.
 
 pub mod crowds;
 pub mod nodes;
@@ -18,7 +25,7 @@ use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan, ROOMS, Rosters};
 use crate::load::shares::Shares;
 
-/// The name of the baseline.
+/// The label of the baseline's rows.
 const ONE_HOME: &str = "one home";
 /// The cluster sizes whose throughput is measured.
 const CLUSTER_SIZES: [u8; 3] = [1, 3, 6];
@@ -30,7 +37,7 @@ const PAIRS: usize = 36;
 const WINDOW: u32 = 8;
 /// Occupants of the room.
 const OCCUPANTS: usize = 200;
-/// How often the two rooms take turns.
+/// How often each of the two rooms is measured in `alternate`.
 const TURNS: u32 = 9;
 /// Contacts of the account that changes its status.
 const CONTACTS: u32 = 300;
@@ -102,7 +109,7 @@ impl Homes {
         login_each(&accounts, Features::ALL, LOGIN_TIMEOUT).await
     }
 
-    /// Measures chat between pairs with these homes.
+    /// Measures chat after a warm-up. `homes` has the home of each person, and two consecutive people are a pair.
     async fn chat(
         &mut self,
         run: &Run<'_>,
@@ -137,6 +144,8 @@ impl Homes {
         })
     }
 
+    /// Adds to a row's note how many bytes the members sent each other per operation. `before` is their total at the start of the
+    /// measurement, and `time` its length.
     async fn note_bytes_per_operation(&self, row: Row, before: f64, time: Duration) -> Result<Row> {
         let bytes = self.members.bytes_between_homes().await? - before;
         let done = row.per_second.unwrap_or_default() * time.as_secs_f64();
@@ -185,9 +194,10 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<()> {
         ..Plan::accounts(8 * people as u32 + 8 * OCCUPANTS as u32)
     };
     let mut homes = Homes::start(run, &plan, 3, mirrors).await?;
+    // First as fast as the cluster allows, with a fixed number of messages in flight, and then at 1,000 messages per second.
     for pace in [Pace::Closed(run.options.window), Pace::Rate(1_000)] {
         let what = row_name(&format!("archived chat, {},", pace.name()), mirrors);
-        // Two consecutive people are a pair, so with 2 they share a home, and with 1 they do not.
+        // `run_length` consecutive people get the same home. With 2, the two people of a pair share one, and with 1 they do not.
         for (who, run_length) in [(ONE_HOME, 2), ("eider", 1)] {
             let places = (0..people).map(|person| person / run_length);
             let row = homes.chat(run, places, pace, Row::new(&what, who)).await?;
@@ -198,6 +208,8 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<()> {
         accounts: 4 * OCCUPANTS as u32,
         ..plan
     };
+    // Two clusters now run side by side. In the new one, the room's occupants are spread over all members. In the one that was
+    // used for chat, they are all at the room's home.
     let spread = fill_room(Homes::start(run, &plan, 3, mirrors).await?, 1).await?;
     let rooms = [fill_room(homes, 0).await?, spread];
     let what = row_name("delivery in a room of 200", mirrors);
@@ -210,8 +222,8 @@ async fn costs(run: &mut Run<'_>, mirrors: bool) -> Result<()> {
     Ok(())
 }
 
-/// Alternates between one home and several, because a shared machine's speed varies. Returns the
-/// two rows of the turn with the median ratio.
+/// Measures the room on one home and the spread room in turns, because a shared machine's speed varies. Each turn gives the ratio
+/// of their CPU times per delivery. Returns the two rows of the turn with the median ratio, and notes the ratios' range.
 async fn alternate(run: &Run<'_>, mut both: [Broadcasting; 2], what: &str) -> Result<[Row; 2]> {
     let (warm_up, time) = run.options.timing();
     let mut turns = Vec::new();
@@ -258,6 +270,7 @@ async fn presence_delivery(run: &Run<'_>, contacts: u32, mirrors: bool, row: Row
     let mut all: Vec<_> = by_home
         .flat_map(|(home, accounts)| accounts.iter().map(move |account| (home, *account)))
         .collect();
+    // The first client broadcasts. That must be account 0, which `Rosters::Star` makes a contact of all others.
     all.sort_by_key(|(_, account)| *account);
     let clients = connections(homes.log_in_all(&all).await?);
     let mut broadcasting = homes.broadcast(clients, presence::BROADCAST)?;

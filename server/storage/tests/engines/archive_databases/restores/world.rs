@@ -1,7 +1,16 @@
-//! A main database with two archive databases, what can happen to them, and a model of what the main database knows.
+//! The fixture of the restore tests: a main database, two archive databases, and the operations that a test can apply to them.
+//!
+//! Each operation also updates a *model* of what the main database knows: its accounts and rooms, and the messages in their
+//! archives. `checks.rs` compares the databases with that model. A *dump* is a copy of one database, with the model at that time.
+//! Restoring the main database restores the model too.
 //!
 //! The *mover* is the background task that moves old rows to the archive databases, or out of one that is *draining*. It waits
-//! for a *grace time* before it deletes anything.
+//! for a *grace time* before it deletes anything, so that restoring the main database can undo a mistake.
+//!
+//! A restore can lose messages in two ways. A restored archive database lacks the rows that were moved to it after the dump. A
+//! restored main database may refer to rows that have been deleted for good since the dump. `loss_events` counts the operations
+//! that can do the latter, and each dump records that count. In either case, `restore` sets `may_lack_rows`. The server may
+//! report missing messages only while that flag is set.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -36,11 +45,13 @@ pub struct Message {
 
 #[derive(Clone)]
 pub struct Archive {
+    /// The id of the account or room that owns the archive.
     pub id: AccountId,
     pub address: String,
     pub is_room: bool,
     pub is_removed: bool,
     pub is_erased: bool,
+    /// By position. Deleted messages stay here, and are only marked.
     pub messages: BTreeMap<i64, Message>,
 }
 
@@ -48,14 +59,15 @@ pub struct Archive {
 #[derive(Clone, Default)]
 pub struct Model {
     pub archives: Vec<Archive>,
-    /// Whether something has happened that excuses missing messages.
+    /// Whether a restore may have lost messages. `check_at_rest` resets it once all archives are complete.
     pub may_lack_rows: bool,
 }
 
 pub struct Dump {
     database: usize,
-    /// The template database that holds it, unless it is a restore point.
+    /// The name of the database that holds the copy, or of the restore point.
     name: String,
+    /// Set instead of making a copy if the database is restored by point-in-time recovery.
     point: Option<RestorePoint>,
     model: Model,
     loss_events: usize,
@@ -68,13 +80,14 @@ pub struct World {
     admin: OtherClient,
     pub storage: Arc<dyn Storage>,
     pub model: Model,
-    /// The first three are the databases at the start.
+    /// The first three are the dumps of the initial state, in the order of `NAMES`.
     pub dumps: Vec<Dump>,
     /// The texts and senders that were retracted or erased at any time. A restore does not undo that in archive databases.
     pub retracted_or_erased: HashSet<String>,
-    /// The messages that were sent at any time, by owner and position.
+    /// The messages that were sent at any time, by owner and position. After a loss, an archive can contain some that the
+    /// restored model does not know.
     pub sent: BTreeMap<(i64, i64), Message>,
-    /// Counts the events that can delete rows for good.
+    /// Counts the erasures, the mover's runs without a grace time, and the restores that may have lost rows.
     loss_events: usize,
     /// Makes names, texts and times unique.
     counter: i64,
@@ -140,7 +153,7 @@ impl World {
         world
     }
 
-    /// Goes back to the start.
+    /// Restores the initial state for the next seed. The event log starts with the environment variables that repeat that seed.
     pub async fn reset(&mut self, seed: u64) {
         self.storage.close().await;
         for dump in self.dumps.split_off(NAMES.len()) {
@@ -221,7 +234,8 @@ impl World {
         });
     }
 
-    /// Adds `count` old messages to each archive. The accounts take turns as the sender.
+    /// Adds `count` messages to each archive, dated 100 days ago so that they are old enough to move. The accounts take turns as
+    /// the sender. With `is_compact`, each row contains its own stanza.
     pub async fn send(&mut self, count: usize, is_compact: bool) {
         self.log_event(format!("send {count}, compact: {is_compact}"));
         let live_archives = self.live_archives();
@@ -263,7 +277,8 @@ impl World {
         }
     }
 
-    /// Whether a command has failed because messages are missing.
+    /// Whether a command has failed because messages are missing. Any other error fails the test, and so does this one if no
+    /// restore can explain it.
     fn is_refused<T>(&mut self, result: &Result<T, Error>) -> bool {
         let Err(error) = result else { return false };
         assert!(
@@ -314,6 +329,7 @@ impl World {
         self.retracted_or_erased.insert(message.text.clone());
     }
 
+    /// Retracts the message with the index `choice` among those that are not deleted. The index wraps around.
     pub async fn retract(&mut self, archive: usize, choice: usize) {
         let messages = self.model.archives[archive].messages.iter();
         let not_deleted = messages.filter(|(_, message)| !message.is_deleted);
@@ -343,6 +359,9 @@ impl World {
     }
 
     /// Erases an account with its room messages, by the calls that `eider user erase` makes. It may have been removed already.
+    ///
+    /// Its messages in the current room become tombstones, whose sender is then replaced with a room's address. Finally the
+    /// account is removed, and erased from the archive databases.
     pub async fn erase(&mut self, index: usize) {
         let erased = self.model.archives[index].clone();
         if erased.is_room {
@@ -397,7 +416,11 @@ impl World {
         self.drive(&mut mover, grace, steps).await;
     }
 
-    /// Runs a mover for at most `steps`. A grace time of zero stands for the passing of time.
+    /// Lets a mover move the messages that are older than ten days, in at most `steps` steps. If it finishes its work, the
+    /// databases are checked.
+    ///
+    /// A grace time of zero simulates that enough time has passed. The waits that earlier runs have begun are then ended too, by
+    /// resetting their `due_at`, so rows can be deleted for good.
     pub async fn drive(&mut self, mover: &mut ArchiveMover<'_>, grace: Duration, steps: usize) {
         self.log_event(format!(
             "move with a grace time of {grace:?}, for {} steps",
@@ -425,6 +448,7 @@ impl World {
         }
     }
 
+    /// Adds a dump of a database. The storage is closed for a copy, because PostgreSQL cannot copy a database that is in use.
     pub async fn dump(&mut self, database: usize) {
         self.log_event(format!("dump {} of {}", self.dumps.len(), NAMES[database]));
         let name = format!("dump{}", self.next_number());
@@ -472,6 +496,7 @@ impl World {
         self.databases().configure(&archives(&self.server)).unwrap();
     }
 
+    /// Restores the dump with this index, and reopens the storage.
     pub async fn restore(&mut self, index: usize) {
         self.log_event(format!(
             "restore dump {index} of {}",
@@ -484,6 +509,7 @@ impl World {
         if dump.database == MAIN {
             self.model = dump.model.clone();
         }
+        // Nothing can be missing only if this is the main database, and no rows were deleted for good since its dump.
         if dump.database != MAIN || dump.loss_events != self.loss_events {
             self.model.may_lack_rows = true;
             self.loss_events += 1;
