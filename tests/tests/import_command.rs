@@ -1,4 +1,8 @@
 //! `eider import` as an administrator runs it: the report, bad input, a second pass, a crash, and a cluster.
+//!
+//! A *pass* is one run of the command. A later pass stores what has changed on the old server, and removes items such as contacts
+//! that are gone there, but keeps what was changed on Eider. The command works with a stopped server (`Server::plan`) as well as
+//! with a running one. Counts in the report are written as `[imported, unchanged, skipped]`.
 
 mod guesses;
 
@@ -17,7 +21,7 @@ const OLD_KEYS: &str = "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanis
     <iter-count>4096.0</iter-count><salt>QSXCR+Q6sek8bf92</salt><server-key>D+CSWLOshSulAsxiupA+qs2/fTE=</server-key>\
     <stored-key>6dlGYMOdZcOPutkcNY8U2g7vK9Y=</stored-key></scram-credentials>";
 
-/// An account on one line, with contacts and so many archived messages.
+/// The XML of an account, on one line, with these contacts and this number of archived messages.
 pub fn user(name: &str, contacts: &[&str], messages: usize) -> String {
     let item = |name: &&str| format!("<item jid='{name}@localhost' subscription='both'/>");
     let result = |number| {
@@ -65,6 +69,7 @@ impl Report {
             .map(|key| row.and_then(|row| row[key].as_u64()).unwrap_or(0))
     }
 
+    /// Whether any line of the report has the field `key` with this text in it.
     fn has(&self, key: &str, text: &str) -> bool {
         self.lines
             .iter()
@@ -121,6 +126,8 @@ fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
     );
 
     let dump = "INSERT INTO users (username, password) VALUES ('anna', 'secret');\n";
+    // The first input is truncated in line 3 of the file `old-data`. The dump names no host, and the export has nothing for
+    // example.com.
     for (content, flags, code, reason) in [
         (&export[..export.len() - 40], &[][..], 1, "old-data:3"),
         ("Dear diary", &[], 1, "not an SQL dump"),
@@ -159,6 +166,7 @@ fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
 async fn a_second_pass_brings_only_what_changed() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
     let vcard = "<vCard xmlns='vcard-temp'><FN>Bert</FN></vCard></user>";
+    // `Dora` and the full-width `ｄora` normalise to the same name, so both are skipped, and Dora's contact with them.
     let first = [
         user("anna", &["bert", "carl"], 3),
         user("bert", &[], 0).replace("</user>", vcard),
@@ -176,6 +184,7 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
     }
 
     server.run()?;
+    // Anna has lost the contact carl, and gained emil and two messages.
     let second = [user("anna", &["bert", "emil"], 5), user("bert", &[], 0)];
     let report = import(&server, &document(&second), &[])?;
     ensure!(
@@ -199,6 +208,8 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
     ensure!(shown.contains("Bert"), "{shown}");
     Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "desk").await?;
 
+    // This account has keys only for SCRAM-SHA-1, so the host would have to stop offering SCRAM-SHA-256 to everybody. That can
+    // lock out clients of its existing users, and therefore needs a flag.
     let old = document(&[format!("<user name='finn'>{OLD_KEYS}</user>")]);
     let report = import(&server, &old, &[])?;
     ensure!(
@@ -240,7 +251,8 @@ async fn equal_and_undated_offline_messages_are_all_delivered_once() -> Result<(
         let report = import(&server, &data(&list), &[])?;
         ensure!(report.counts("offline") == expected, "{report:?}");
     }
-    // Version 0.2.0 has stored only the first of equal messages. Those must keep their identities.
+    // Version 0.2.0 imported only the first of several equal messages, which `firsts` imitates. A later pass must recognise those
+    // three, and add only the others.
     let other = Server::start(Kind::Eider, "")?;
     let firsts: String = messages.iter().step_by(2).map(message).collect();
     import(&other, &data(&firsts), &[])?;
@@ -251,6 +263,7 @@ async fn equal_and_undated_offline_messages_are_all_delivered_once() -> Result<(
     let (began, mut delivered) = (Instant::now(), Vec::new());
     while delivered.len() < messages.len() {
         ensure!(began.elapsed() < TIMEOUT, "{delivered:?}");
+        // A round trip to the server, which collects the stanzas that arrive meanwhile in `queue`.
         anna.barrier().await?;
         let stanzas = anna.queue.drain(..).map(|node| node.to_string());
         delivered.extend(stanzas.filter(|stanza| stanza.contains("bot@localhost")));
@@ -314,6 +327,8 @@ fn an_unreadable_row_removes_nothing() -> Result<()> {
         contact("bert", "carl", both),
     ];
     import(&server, &first.concat(), &[])?;
+    // Anna's row is now invalid JSON, so her contact must stay. Bert's roster is readable, so carl, who is gone from it, is still
+    // removed.
     let report = import(&server, &(always + &contact("anna", "bert", "{")), &[])?;
     ensure!(report.code == Some(8), "{report:?}");
     ensure!(contacts(&server, "anna")? == ["bert"] && contacts(&server, "bert")? == ["anna"]);
@@ -327,6 +342,8 @@ fn recreating_an_account_reports_the_subscriptions_that_ended_with_it() -> Resul
     import(&server, &export, &[])?;
     server.run()?;
     server.json_rows(&["user", "remove", "anna@localhost"])?;
+    // Anna's own contact is imported again. Her removal has ended Bert's subscriptions with her, which counts as a change on
+    // Eider, so his contact is skipped.
     let report = import(&server, &export, &["--recreate"])?;
     ensure!(
         report.code == Some(8) && report.counts("contact") == [1, 0, 1],

@@ -1,6 +1,12 @@
-//! Stores the occupants whose connections can survive a crash of the server that runs the room, together with granted roles. On
-//! a single server these are the federated users; in a cluster, all occupants. A federated client does not notice the crash, so
-//! the room must tell it afterwards that it is no longer an occupant.
+//! Stores the occupants whose connections can survive a crash of the server that runs the room. On a single server these are the
+//! *federated users*, those of remote servers and components; in a cluster, all occupants. A federated client does not notice the
+//! crash, so the room must tell it afterwards that it is no longer an occupant.
+//!
+//! The stored list also holds the *granted roles*: those that differ from the role that the user's affiliation gives. The whole
+//! list is rewritten each time, so joins and leaves only schedule a write (`StoreSchedule`). The room's `Task` waits for that
+//! schedule between its jobs, and then calls `store_occupants`.
+//!
+//! This file also removes federated users who have missed a stanza, so that they do not keep an incomplete view of the room.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -40,8 +46,8 @@ pub(crate) enum StoreSchedule {
 }
 
 impl StoreSchedule {
-    /// Waits until the list must be stored. Returns the permit to use the database, which `Now` does without. Dropping this
-    /// future keeps the room's place in the queue.
+    /// Waits until the list must be stored. Returns the permit to use the database, or `None` for `Now`, which does not queue for
+    /// one. Dropping this future keeps the room's place in the queue.
     pub(crate) async fn due(&mut self) -> Turn {
         match self {
             StoreSchedule::Done => std::future::pending().await,
@@ -74,7 +80,8 @@ impl Task {
         self.shared.sessions.peers.is_member() || self.is_federated(client)
     }
 
-    /// Records in a session its occupant address and the archive position that it has been sent.
+    /// Records at the session's home that it has joined as the occupant `address`, when the room's archive ended at `position`.
+    /// This record, the *seat*, lets the session rejoin the room after a failover.
     pub(crate) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
         self.shared.sessions.seat(client, address, position);
     }
@@ -95,8 +102,8 @@ impl Task {
         }));
     }
 
-    /// Schedules a write if the granted roles (those that do not follow from an affiliation) have changed. `at_once` is for
-    /// explicit changes, as opposed to joins and leaves.
+    /// Schedules a write if the granted roles differ from those that were last stored. `at_once` is for explicit changes, as
+    /// opposed to joins and leaves.
     pub(crate) fn roles_changed(&mut self, at_once: bool) {
         if !matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
             return;
@@ -117,6 +124,8 @@ impl Task {
         };
         let clients = room.occupants().clients().map(|(_, client)| &client.handle);
         let mut to_store = Vec::new();
+        // `StoredOccupants::clients` builds one entry for each client, in the same order as `clients`. `live_position` is the
+        // position of a client that has been sent all of the room's broadcasts.
         for (mut entry, client) in StoredOccupants::clients(room, room.live_position()).zip(clients)
         {
             if self.is_federated(client) {
@@ -124,6 +133,7 @@ impl Task {
             }
             to_store.extend(self.must_be_stored(client).then_some(entry));
         }
+        // A granted role is stored as an additional entry, with a bare JID and no nickname.
         self.stored_roles = room.granted();
         to_store.extend_from_slice(&self.stored_roles);
         let storage = &self.shared.storage;
@@ -134,7 +144,7 @@ impl Task {
     }
 
     /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full. A presence for the client
-    /// may mean that it has joined or left, so here and in `send` it schedules a write of the list.
+    /// may mean that it has joined or left, so this method and `send` then schedule a write of the list.
     pub(crate) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
             self.schedule_store();
@@ -154,7 +164,8 @@ impl Task {
         }
     }
 
-    /// Removes these federated users from the room, because stanzas for them may have been lost.
+    /// Removes these federated users from the room, because stanzas for them may have been lost. Each removal happens in a later
+    /// job, so there are no effects for the caller to carry out.
     pub(crate) fn remove_federated_users(&mut self, selected: &FederatedUsers) -> Effects {
         let peers = self.shared.sessions.peers.clone();
         let is_selected = |client: &Jid| match selected {
@@ -175,19 +186,22 @@ impl Task {
         Effects::default()
     }
 
-    /// Removes a federated user who has missed a stanza that cannot be resent, once its queue has space for the notice.
+    /// Removes a federated user who has missed a stanza that cannot be resent. The user must be told, so a background task waits
+    /// until the mailbox is half empty, and only then queues `Event::Lost`, which makes the room remove the client.
     pub(crate) fn remove_if_federated(&mut self, client: &Arc<SessionHandle>) {
         let is_federated = self.is_federated(client);
         let Some(room) = self.room().filter(|_| is_federated) else {
             return;
         };
+        // Continue only for a client that still gets broadcasts, either at once (`Live`) or deferred while it is inactive.
         if !matches!(
             room.delivery_state(client.key),
             Some(DeliveryState::Live | DeliveryState::Inactive(_))
         ) {
             return;
         }
-        // This stops further broadcasts to it, and prevents a second removal.
+        // `Behind` normally marks a client that is catching up. Here it stops further broadcasts to the client, and prevents a
+        // second removal.
         room.set_delivery_state(client.key, DeliveryState::Behind(room.live_position()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
         tasks::spawn(async move {

@@ -1,4 +1,8 @@
 //! Access and the audit log in a cluster, during a database outage, and when a process dies.
+//!
+//! The helpers come from the parent module. `eider` runs a command with the password `pencil` on its standard input. `expect`
+//! checks a response's status, and that its body contains a text. `audit_log` returns the entries, newest first, as lines of
+//! caller, front end, operation, host (`-` for none) and outcome. `is_audited` checks that one of those lines ends with a text.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::postgres::Postgres;
@@ -10,8 +14,8 @@ use tokio::time::timeout;
 
 use super::{HOSTS, TIMEOUT, audit_log, eider, expect, is_audited, page, until};
 
-/// `HOSTS` lets root@one.example into the console, and `eider` gives it the password `pencil`. `console_cookie` logs in with a
-/// link from `eider console` instead.
+/// `HOSTS` lets root@one.example log in to the console with its password. `console_cookie` logs in with a link from
+/// `eider console` instead.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()> {
     let mut database = Postgres::start(&["fsync=off"])?;
@@ -29,6 +33,7 @@ async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()>
     let token = server.token("app --scope all").await?;
 
     database.kill();
+    // Both the existing console session and a login with a new link work without the database. The API token does not.
     let link = server.console_cookie("").await?;
     for cookie in [&account, &link] {
         expect(
@@ -42,6 +47,8 @@ async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()>
         503,
         "database",
     )?;
+    // Changing the log level (the operation `log-set`) succeeds although its audit entry cannot be stored yet. That entry, and
+    // the one for the login with the link, must be stored when the database is back.
     eider(&server, "log debug eider::trace").await?;
     ensure!(
         server
@@ -69,6 +76,7 @@ async fn members_share_sessions_revocations_and_unknown_outcomes() -> Result<()>
         &cluster.members[cluster.other_than(keeper)],
     );
 
+    // A console session is valid on all members, and so is its end. The same holds for a token and its revocation.
     let cookie = keeper.console_cookie("").await?;
     expect(&page(other, &cookie, "/console").await?, 200, "")?;
     keeper
@@ -92,7 +100,8 @@ async fn members_share_sessions_revocations_and_unknown_outcomes() -> Result<()>
     let token = keeper.token("app --scope all").await?;
     let anna = json!({ "account": "anna@localhost", "password": "pencil" });
     expect(&other.api(&token, "user-add", anna).await?, 200, "")?;
-    // The keeper dies with one request that it received itself, and one that was forwarded to it.
+    // `federation-test` runs on the keeper, which is killed with one request that it received itself, and one that was forwarded
+    // to it. The two connections to the mute server show that both are running.
     let killing = async {
         let connections = async { (mute.accept().await, mute.accept().await) };
         let connections = timeout(TIMEOUT, connections).await;
@@ -108,6 +117,8 @@ async fn members_share_sessions_revocations_and_unknown_outcomes() -> Result<()>
     ensure!(connections.is_ok() && own.is_err(), "{own:?}");
     expect(&forwarded?, 504, "outcome-unknown")?;
     let log = audit_log(other)?;
+    // An entry is stored before its operation runs, so both interrupted requests are listed, with an unknown outcome. The oldest
+    // of these entries is the creation of the token `app`.
     let expected = [
         "token app api federation-test - unknown",
         "token app api federation-test - unknown",

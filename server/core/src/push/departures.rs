@@ -1,5 +1,13 @@
 //! Recognises that a user leaves a room on purpose, or returns. A user usually keeps the room affiliation after leaving, so that
-//! does not show whether the room's messages are still wanted. `conversations/state.rs` remembers the result.
+//! does not show whether the room's messages are still wanted.
+//!
+//! Each account therefore has a list of *left* rooms, which `states` (`conversations/state.rs`) stores, and which push
+//! notifications, the unread badge and the conversation list consult. A room is added when the user leaves it, removes its
+//! bookmark, declines an invitation or ends a subscription. It is removed when the user joins again.
+//!
+//! A *device* is a client with a push registration. Its app can also mute a room by *omitting* it from the room list in that
+//! registration. If the device was not in the room at that time, the next join unmutes the room. Otherwise only a join after
+//! leaving does, because apps also rejoin their muted rooms at each login.
 //!
 //! A session joins a room by sending it directed presence, so `has_directed(room)` means that the session is in the room.
 
@@ -18,8 +26,8 @@ use crate::conversations::ROOMS_MAX;
 use crate::sessions::SessionHandle;
 
 impl Push {
-    /// Examines a session's directed presence before it takes effect. Leaving counts only for the last device with push in the
-    /// room, because desktop clients also leave their rooms when they quit.
+    /// Examines a session's directed presence before it takes effect. `known` is the session's cached account. Leaving counts
+    /// only for the last device in the room, because desktop clients, which have no push, also leave their rooms when they quit.
     pub async fn note_directed(
         self: &Arc<Self>,
         known: &MaybeAccount,
@@ -38,6 +46,7 @@ impl Push {
         };
         if kind == Ok(PresenceType::Unavailable) && !to.is_bare() && is_phone_in_room(session) {
             let all = self.sessions.of(session.bare.as_str());
+            // The presence has not taken effect yet, so the count includes this session.
             if all.iter().filter(|client| is_phone_in_room(client)).count() <= 1 {
                 self.note_rooms(session, &rooms, &[]).await;
             }
@@ -46,7 +55,8 @@ impl Push {
                 || devices.is_some_and(|all| all.awaits_join(room)))
             && presence.has("x", ns::MUC)
         {
-            // This is a join, and the room is recorded as left, or as muted until the next join.
+            // This is a join, and the room is in the list of left rooms, or a device has muted it until the next join. Other
+            // joins change nothing, and so cause no database access.
             self.note_rooms(session, &[], &rooms).await;
         }
     }
@@ -76,6 +86,7 @@ impl Push {
         if all.iter().any(|session| session.has_directed(room)) {
             return;
         }
+        // The permits limit the number of background writes. If none is free, the declined invitation is not recorded.
         let Ok(permit) = self.record_permits.clone().try_acquire_owned() else {
             return;
         };
@@ -86,8 +97,8 @@ impl Push {
         });
     }
 
-    /// Handles the start or the end of an account's subscription to a room (MUC/Sub). A user who still has a membership in the
-    /// room but no subscription counts as having left it, unless one of her sessions is in the room.
+    /// Handles the start or the end of an account's subscription to a room (MUC/Sub). A user who is still an owner, admin or
+    /// member of the room but has no subscription counts as having left it, unless one of her sessions is in the room.
     pub async fn note_subscription(self: &Arc<Self>, account: &BareJid, room: &BareJid) {
         let sessions = self.sessions.of(account.as_str());
         if sessions.iter().any(|one| one.has_directed(room.as_str())) {
@@ -105,6 +116,8 @@ impl Push {
             {
                 return Ok(());
             }
+            // `left` is empty if the account has no membership in the room at all. Nothing is recorded then, but its
+            // notifications and badges are still updated.
             let left = Vec::from_iter(membership.map(|membership| membership.jid));
             self.states.note_rooms(account, &left, &[]).await?;
             self.note_changed_state(account, room).await;
@@ -134,8 +147,7 @@ impl Push {
         }
     }
 
-    /// Stores the change, and updates the badges. A join can also unmute a room that an app has *omitted*: left out of the room
-    /// list in its push registration. `returned` has the joined rooms that the user had left before.
+    /// Updates the list of left rooms, unmutes the omitted rooms that were joined, and refreshes the notifications and badges.
     async fn update_left(
         self: &Arc<Self>,
         session: &SessionHandle,
@@ -143,8 +155,10 @@ impl Push {
         left: &[String],
         joined: &[String],
     ) -> Result<(), Error> {
+        // `returned` has the joined rooms that were in the list of left rooms.
         let returned = self.states.note_rooms(&session.bare, left, joined).await?;
         if !joined.is_empty() {
+            // `forget_omitted` reads and rewrites the account's push registrations, so it needs the lock on their room lists.
             let _guard = self.list_lock(id).lock().await;
             self.forget_omitted(session, id, joined, &returned).await?;
         }

@@ -1,4 +1,9 @@
 //! XEP-0388: SASL2. One `<authenticate/>` carries the login, names the client, and may ask for a token, resumption and binding.
+//!
+//! The *user agent* identifies a client installation, of which the server keeps a record. A *token* (FAST, XEP-0484) is a secret
+//! that the server issues to such a client, and that replaces the password at later logins. The *inline* requests (`Inline`) ask
+//! to resume a session or to bind a resource (Bind 2, XEP-0386). Their results are part of `<success/>`, and only the account's
+//! home can produce them.
 
 use eider_config::{Feature, Host};
 use eider_xmpp::element::Element;
@@ -13,7 +18,7 @@ use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 use super::{fast, scram_upgrade};
 
-/// The features that Bind 2 can enable, with their switches.
+/// The features that Bind 2 can enable: the host's setting for each, and the namespace that is advertised if it is on.
 const BIND_FEATURES: [(Feature, &str); 3] = [
     (Feature::Carbons, ns::CARBONS),
     (Feature::ClientState, ns::CSI),
@@ -59,11 +64,14 @@ impl Negotiation<'_> {
         mechanism: Mechanism,
         request: &Element,
     ) -> Result<VerifiedLogin, Failed> {
+        // A missing element means that there is no initial response, and an empty one is an empty response.
         let initial = request.child_text("initial-response", ns::SASL2);
         let initial =
             initial.map(|text| sasl::decode(text.trim_ascii()).map(Option::unwrap_or_default));
         let initial = initial.transpose().map_err(Refusal::malformed)?;
         let agent = UserAgent::of(request);
+        // `used` is the token with which the client has logged in, if any. `data` is the mechanism's last message, such as
+        // SCRAM's server signature.
         let (mut verified, used, data) = match mechanism {
             Mechanism::Token(binding) => {
                 let message = self.initial(initial).await?;
@@ -75,11 +83,14 @@ impl Negotiation<'_> {
                 let (mut verified, data) =
                     self.authenticate(host, offer, mechanism, initial).await?;
                 let mut data = data.map(|data| additional_data(data.as_bytes()));
+                // The client may add SCRAM keys for hashes that the account lacks (XEP-0480). That exchange starts with a
+                // `<continue/>`, which then takes `data` and leaves none for `<success/>`.
                 self.upgrade(offer, request, &mut verified, &mut data)
                     .await?;
                 (verified, None, data)
             }
         };
+        // Recording the login may issue a new token, which is sent in `<success/>`.
         let token = match &agent {
             Some(agent) => {
                 let options = fast::TokenOptions::of(request, offer);
@@ -92,6 +103,7 @@ impl Negotiation<'_> {
         let client_id = agent.map(|agent| agent.client_id(account));
         let mut inline = Inline::new(request, client_id, data, token);
         if inline.needs_home() {
+            // The home also sends the stream features that follow `<success/>`, so it gets the host's additional ones.
             inline.more_features = (self.parts.features)(&host.name);
             verified.inline = Some(Box::new(inline));
         } else {

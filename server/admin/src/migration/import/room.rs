@@ -1,4 +1,9 @@
 //! Reads and writes the values of an imported room.
+//!
+//! The import treats a room as a set of *values*, each identified by a `Key`: its configuration, its subject, its vCard, and one
+//! for each address with an affiliation. A value is a text in a canonical form, so that `merge` can compare what Eider has with
+//! what the old server has, and decide which to keep. This file converts between those texts and the stored room: `get` reads a
+//! value, and `put` changes it. Except for the vCard, changes are buffered until `flush` stores them in one transaction.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +24,7 @@ use super::merge::{Key, decode, encode};
 
 const NONE: &str = "none";
 
-/// The value of a [`Key::Affiliation`]. It is encoded as a list, which has its last item only for a subscriber.
+/// The value of a [`Key::Affiliation`]. Its text is a JSON array of these fields, which includes `nodes` only for a subscriber.
 #[derive(Default, serde::Deserialize)]
 struct Row {
     affiliation: String,
@@ -32,6 +37,7 @@ struct Row {
 }
 
 impl Row {
+    /// The row that removes an affiliation, together with its nickname and subscription.
     fn none() -> Row {
         Row {
             affiliation: NONE.to_owned(),
@@ -85,9 +91,12 @@ impl RoomValues {
         self.flush(storage).await
     }
 
+    /// The current text of a value, including buffered changes. `None` if the room does not have that value.
     pub async fn get(&self, storage: &dyn Storage, key: &Key) -> Result<Option<String>, Error> {
         Ok(match key {
             Key::Configuration => importing::configuration_of(&self.settings),
+            // The subject is stored as the message that set it. Its value is only the sender and the text, so that its time is
+            // not compared.
             Key::Subject => {
                 let message = Stanza::parse_stored(self.settings.subject.clone()).ok();
                 message.and_then(|message| {
@@ -112,6 +121,8 @@ impl RoomValues {
         })
     }
 
+    /// Sets a value, or removes it if `text` is `None`. `at` is the value's time on the old server, which only a subject stores.
+    /// Removing the configuration is an error, as is a key that only accounts have.
     pub async fn put(
         &mut self,
         storage: &dyn Storage,
@@ -141,6 +152,7 @@ impl RoomValues {
                 self.affiliate(jid, Row::none());
                 return Ok(());
             }
+            // The settings contain the hashes of the vCard's avatars, so both are written together, and at once.
             (Key::VCard, card) => {
                 self.settings = importing::with_card(&self.settings, card);
                 storage
@@ -172,6 +184,7 @@ impl RoomValues {
         self.new_affiliations.push(new);
     }
 
+    /// Stores the buffered changes, if there are any. The final `&[]` means that they cause no hook events.
     pub async fn flush(&mut self, storage: &dyn Storage) -> Result<(), Error> {
         let affiliations = std::mem::take(&mut self.new_affiliations);
         let settings = std::mem::take(&mut self.has_new_settings).then_some(&self.settings);

@@ -1,6 +1,9 @@
-//! PostgreSQL with archive databases, beside an SQLite file that gets the same changes. Every read must agree.
+//! A fixture of two storages, the *twins*, which get the same changes: PostgreSQL with archive databases, and an SQLite file.
+//! SQLite moves nothing, so it shows what each read must return. The twins are compared by their *transcripts*, which are the
+//! results of a fixed series of reads.
 //!
-//! The *mover* copies old rows of each account (*owner*) to an archive database, and deletes the originals after a grace time.
+//! The *mover* copies old rows of each account (*owner*) to an archive database, and deletes the originals after a grace time. A
+//! `Position` numbers the rows of one owner, starting at 1.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use crate::conformance::{
 };
 use crate::server::Postgres;
 
-/// The rows of each owner. The last owner has an undelivered message at position 10.
+/// The number of rows of each owner, spread evenly over `MONTHS`. The last owner has an undelivered message at position 10.
 const ROWS: [i64; 3] = [700, 35, 35];
 const MONTHS: i64 = 7;
 
@@ -64,11 +67,13 @@ impl Side {
                     "x".repeat(400)
                 )));
                 for index in (0..ROWS.len()).filter(|index| n < ROWS[*index] / MONTHS) {
+                    // The last owner has five rows a month, so this is its position 10. A delivery debt marks it as undelivered.
                     let flags = if (index, month, n) == (2, 1, 4) {
                         ARCHIVED_DEBT
                     } else {
                         ARCHIVED
                     };
+                    // Half of the messages are with `peer0`. The others are with a peer who is numbered after the month.
                     let peer = format!("peer{}@example.org", n % 2 * month);
                     commit.rows.push(row(
                         owners[index],
@@ -86,6 +91,9 @@ impl Side {
 
     /// Pages through the archives with each kind of filter, and returns the results as lines of text.
     pub async fn transcript(&self) -> Vec<String> {
+        // The filters select everything, one peer, a period that begins and ends in the middle of a month's rows, two text
+        // searches, and single positions. Positions 600 and 601 of the first owner are on either side of the boundary that
+        // `move_old_rows` leaves. The two small archives get only the first three filters.
         let mut filters: [ArchiveFilter; 6] = Default::default();
         filters[1].with = Some(("peer0@example.org".into(), Some("phone".into())));
         (filters[2].start, filters[2].end) = (
@@ -99,6 +107,7 @@ impl Side {
         let (s, mut transcript) = (&self.storage, Vec::new());
         for &owner in &self.owners {
             for filter in &filters[..if owner == self.owners[0] { 6 } else { 3 }] {
+                // The forward pages are also limited by size, and request a count of the matching rows.
                 let counted = PageRequest {
                     count_max: 400,
                     bytes_max: 110_000,
@@ -179,7 +188,8 @@ impl Twins {
         self.postgres.storage.archive_databases().unwrap()
     }
 
-    /// Configures names with their databases, which are created if necessary.
+    /// Configures the archive databases. Each pair is a name in the configuration and a PostgreSQL database, which is created if
+    /// necessary.
     pub fn configure(&self, all: &[(&str, &str)]) {
         let mut archives = Vec::new();
         for (name, database) in all {
@@ -195,6 +205,7 @@ impl Twins {
         self.databases().configure(&archives).unwrap();
     }
 
+    /// Counts rows in a database. `rows` is the SQL that follows `FROM`.
     pub fn count(&self, database: &str, rows: &str) -> i64 {
         self.server
             .sql(database, &format!("SELECT count(*) FROM {rows}"))
@@ -226,6 +237,8 @@ impl Twins {
 
     /// Runs a new mover for at most `steps`, on rows older than `days`.
     pub async fn run_mover(&self, days: i64, grace: Duration, steps: usize) {
+        // `due_at` is the time at which the mover next works on an owner, for example after a grace time or a failure. Setting it
+        // to 0 skips those waits.
         self.server
             .sql(
                 "main",
@@ -247,12 +260,14 @@ impl Twins {
         self.run_mover(10, Duration::ZERO, 100).await;
     }
 
+    /// Replaces a message with a tombstone on both sides. `owner` is an index into `Side::owners`.
     pub async fn retract(&self, owner: usize, pos: i64) {
         for side in [&self.postgres, &self.sqlite] {
             store_tombstone(&side.storage, side.owners[owner], pos).await;
         }
     }
 
+    /// Applies retention limits to one owner on both sides, in batches of 90 rows until nothing more exceeds them.
     pub async fn expire(&self, owner: usize, not_before: Option<Timestamp>, rows_max: Option<u64>) {
         let keep = ArchiveRetention {
             not_before,

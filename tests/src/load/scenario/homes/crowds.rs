@@ -1,5 +1,8 @@
-//! Measures large cases on three members: a room, a roster, offline messages, mirrors and session
-//! records.
+//! Measures large cases on three members: a room, a roster, offline messages, mirrors and session records.
+//!
+//! Each case starts its own cluster, and returns one row of the report. The `true` for `Homes::start` and `presence_delivery`
+//! enables mirrors. `log_in_all` takes pairs of a member and an account's number, and connects each account to that member.
+//! `log_in` takes only members, and connects to each an unused account whose home it is.
 //!
 //! A *session record* is the database row of a session that users on other servers or members can see. After a crash, it shows
 //! who must be sent unavailable presence.
@@ -52,6 +55,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Measures the delivery of one occupant's messages to all others.
 async fn large_room(run: &Run<'_>) -> Result<Row> {
     let occupants = run.options.occupants;
     let plan = Plan {
@@ -64,6 +68,7 @@ async fn large_room(run: &Run<'_>) -> Result<Row> {
         .map(|account| (account as usize % 3, account))
         .collect();
     let clients = connections(homes.log_in_all(&everywhere).await?);
+    // Room number 0 broadcasts only the presence of moderators (`ROLES[..1]`), so each client waits to see just one occupant.
     let (clients, _) = room::enter(clients, 0, &room::ROLES[..1], 1).await?;
     let row = Row::new(
         room::delivery_row_name(occupants, ", sockets everywhere"),
@@ -73,6 +78,7 @@ async fn large_room(run: &Run<'_>) -> Result<Row> {
     broadcasting.measure(run.options.timing(), row).await
 }
 
+/// Measures the storing of messages for offline users. These are the first `OFFLINE` accounts, and the others send.
 async fn offline(run: &Run<'_>) -> Result<Row> {
     let plan = Plan {
         archive: Archive::On,
@@ -106,6 +112,7 @@ async fn send_to_each(mut sender: Connection, to: &[String]) -> Result<()> {
                 "<message to='{jid}' type='chat' id='m'><body>Shall we meet at the harbour?</body></message>"
             ));
         }
+        // The server handles a client's stanzas in order, so the pong confirms the messages. An error before it is a refusal.
         sender.push_stanza("<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>");
         let is_answer =
             |stanza: &[u8]| matches!(attribute(stanza, "type"), Some("result" | "error"));
@@ -116,15 +123,18 @@ async fn send_to_each(mut sender: Connection, to: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// All sessions are on one member, so the others grow only by their mirrors. The first half absorbs one-time allocations.
+/// Measures the memory of a mirror. All sessions are on member 0, so the others grow only by their mirrors. The clients arrive in
+/// two halves, and only the growth during the second counts, because the first also causes one-time allocations.
 async fn mirrors(run: &Run<'_>) -> Result<Row> {
     let (mut pumps, half) = (JoinSet::new(), run.options.idle_clients as usize / 2);
+    // Only about a third of the accounts have member 0 as their home, so three times as many are needed, and a margin.
     let plan = Plan::accounts(run.options.idle_clients * 7 / 2);
     let mut homes = Homes::start(run, &plan, 3, true).await?;
     // After each half: the memory of the sessions' home, and that of the other members together.
     let mut samples_kib = Vec::new();
     for _ in 0..2 {
         for connection in connections(homes.log_in(std::iter::repeat_n(0, half)).await?) {
+            // `pump` reads and acknowledges, as an idle client does.
             pumps.spawn(pump(connection));
         }
         tokio::time::sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
@@ -154,6 +164,7 @@ async fn records(run: &Run<'_>) -> Result<Row> {
     let (members, cluster) = (&homes.members, &homes.members.cluster);
     let (_, name) = cluster.dsn.rsplit_once('/').context("no database")?;
     let sql = |sql: &str| block_in_place(|| cluster.database.sql(name, sql));
+    // The columns are the account's id, the resource, the bare JID and the recipients of directed presence.
     sql(&format!(
         "INSERT INTO session_record SELECT n, 'Conversations.' || left(md5(n::text), 10), 'somebody' || n || '@{HOST}', '' \
          FROM generate_series(1, {RECORDS}) n"
@@ -161,6 +172,7 @@ async fn records(run: &Run<'_>) -> Result<Row> {
     let stored = sql(&format!(
         "SELECT pg_total_relation_size('session_record') / {RECORDS}"
     ))?;
+    // The memory of the two members that survive.
     let resident = || {
         members
             .processes()
