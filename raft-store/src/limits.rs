@@ -1,10 +1,17 @@
-//! Limits, with their units. Those that the state machine enforces ([`Limits`]) must be the same on every member. They
-//! are part of the cluster format, so they are not configurable. Only tests reduce them.
+//! Limits, with their units. Those that the state machine enforces ([`Limits`]) must be the same on every member, because all
+//! members must accept and refuse the same writes. They are therefore not configurable, but fixed by the *cluster format*, a
+//! version number in the replicated state. Only tests reduce them.
 //!
-//! A *proposal* is one caller's write or batch, and a *record* is a stored key with its value. An *incarnation* identifies one
-//! process of a member, and its *window* holds the results of its recent proposals. A *hello* is the first message on a
-//! connection. A connection's *outbox* is its write buffer, and a *channel* is a named stream of frames on it. A *watch* reports
-//! changes of keys; `Resync` tells its reader that events were dropped.
+//! A *proposal* is one caller's write or batch, an *entry* is one element of the Raft log, and a *record* is a stored key with
+//! its value. A *run* is one process of a member. Its *incarnation* identifies it, and its *window* holds the results of its
+//! recent proposals, so that a resent proposal is not applied twice. A *watch* reports changes of keys; `Resync` tells its reader
+//! that events were dropped.
+//!
+//! A run's *lease* is its right to act. The run keeps renewing it at the leader, which may declare the run dead once the renewals
+//! stop. A run may agree to be declared dead before a whole lease has passed, after its *failure timeout*.
+//!
+//! A *hello* is the first message on a connection. A connection's *outbox* is its write buffer. A connection carries *calls*,
+//! which are requests with a reply, and *channels*, which are named streams of frames.
 
 use std::time::Duration;
 
@@ -83,7 +90,8 @@ pub const LEASE: Duration = Duration::from_secs(6);
 pub const LEASE_MARGIN: Duration = Duration::from_millis(500);
 /// The shortest [`crate::Settings::failure_timeout`].
 pub const FAILURE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
-/// A run with a failure timeout suspends its lease this long before the timeout expires.
+/// A run whose renewals are late stops using (*suspends*) its lease this long before its failure timeout expires, so that it has
+/// stopped before it can be declared dead. A renewal that is granted before the lease itself expires restores it.
 pub const SUSPEND_EARLY: Duration = Duration::from_secs(1);
 
 /// The maximum size of a frame between members, including its six-byte header.
@@ -126,11 +134,12 @@ pub struct Limits {
     pub store_bytes: u64,
     /// How many proposal results are kept for each incarnation.
     pub window_results: usize,
-    /// Total writes that these results may cover, at 16 bytes each. At least `batch_writes`.
+    /// The maximum number of writes in all these results together, because a batch's result takes 16 bytes for each of its
+    /// writes. It is at least `batch_writes`.
     pub window_writes: usize,
     /// The maximum number of registered members. Removed members do not count.
     pub members: usize,
-    /// Keys removed by one clean-up entry.
+    /// The maximum number of keys that one clean-up entry removes. Such entries delete the keys that a dead run owned.
     pub clean_up_keys: usize,
     /// The highest cluster format that this build reads. Only this limit may differ between members. A member stops if the
     /// cluster's format is higher.

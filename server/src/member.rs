@@ -114,8 +114,14 @@ struct Member {
 }
 
 /// Runs a member until it is told to stop. It joins the cluster, builds its parts, and starts the keeper election and the
-/// rebalancer, which takes and gives away its slots. Only then does it accept connections. `unsupported::start_fencing` locks
-/// members that are too old out of the database.
+/// rebalancer, which takes and gives away its slots. Only then does it accept connections, for as long as `open` is true.
+///
+/// Several background tasks start on the way. `auto_recovery` renews a heartbeat in the database, whose absence shows that the
+/// whole cluster is lost. `record` publishes this member's version, settings and health in the Raft store.
+/// `unsupported::start_fencing` locks members that are too old out of the database. `Instance` reports the launch and the
+/// termination to the cloud's autoscaling group, if there is one.
+///
+/// `soft_stop` is cancelled when the shutdown begins, and `hard_stop` when it has finished or run out of time.
 pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let config = setup.reloader.current();
     let Some((members, joined)) = join(&setup).await? else {
@@ -307,6 +313,7 @@ fn exit_on_lease_loss(
             error = health::database_lost(&*storage) => error.to_string(),
             () = lease.lost() => "its lease expired because it was disconnected, paused or without a majority for too long".to_owned(),
         };
+        // If the shutdown has already begun, it ends the process instead.
         if !stop.is_cancelled() {
             tracing::error!("this member is exiting: {why}");
             std::process::exit(EXIT_FENCED);
@@ -459,6 +466,7 @@ impl Member {
             .hard_stop()
             .run_until_cancelled(leaving)
             .await;
+        // Stop answering commands, and take the core away while no slot can arrive. The drain then saves its sessions.
         setup.commands.send_replace(Answers::Nothing);
         let core = self.core.lock().take();
         drop(takeover_lock);
@@ -512,6 +520,7 @@ impl Member {
     /// Passes this member's vote on. A cluster of two has one voter, and without that vote the other member would lose its lease.
     async fn pass_vote(&self, rebalancer: &Rebalancer) {
         let mut candidates = rebalancer.staying();
+        // Keep those whose published record says that they accept a vote.
         candidates.retain(|member| {
             let part = record::of(&self.store, *member).and_then(|details| details.part);
             part.is_some_and(|part| part.takes_vote)
@@ -538,11 +547,13 @@ impl Member {
     /// and `payload` the rest of its opening message.
     pub async fn serve_wire(&self, kind: u8, payload: Bytes, requester: WireEnd) {
         match kind {
+            // A client at another member registers an account. Only the keeper has a handler for that.
             REGISTRATION => {
                 if let Some(registration) = registration(&self.core) {
                     requests::register(&*registration, &payload, requester).await;
                 }
             }
+            // An administrator's command, which the forwarding member has already authorized.
             COMMAND => {
                 let commands = self.setup.commands.subscribe();
                 socket::connection(requester, Caller::MEMBER, commands, &self.setup.lifecycle)
@@ -552,17 +563,21 @@ impl Member {
                 let config = self.setup.reloader.watch();
                 failed_logins::learn(&self.attempts, &config, requester).await;
             }
+            // A BOSH request that reached a member which does not have its session.
             BOSH => {
                 if let Some(bosh) = self.bosh.get() {
                     requests::bosh(bosh, &payload, requester).await;
                 }
             }
+            // The connection of a remote server or a component. With `SERVER_HANDED`, the other member has done the TLS
+            // handshake.
             SERVER | SERVER_HANDED | COMPONENT => {
                 _ = self.accept_relayed(kind, &payload, requester).await
             }
+            // A channel of peer messages between two members that cannot reach each other. This member relays it.
             FORWARDED_CHANNEL => _ = self.forward(payload, requester).await,
             PEER_CHANNEL => {
-                // The payload is the id of the sending run.
+                // Another member's channel of peer messages for this one. The payload is the id of the sending run.
                 if let Some(run) = payload.first_chunk() {
                     self.peers
                         .read(u64::from_be_bytes(*run), Box::new(requester))

@@ -1,14 +1,15 @@
 //! Handles incoming Raft requests: appends, votes, pings, leadership transfers and snapshots.
 //!
-//! openraft's queue is unbounded, and the core is blocked while an append waits for the disk. Each sender may therefore have only
-//! one append with entries and one without in progress. One more of each kind waits here, and is replaced by a newer one. Empty
-//! appends are queued separately, because the leadership checks for reads would otherwise displace entries.
+//! The *core* is this member's openraft instance. Its queue is unbounded, and it is blocked while an append waits for the disk.
+//! Each sender may therefore have only one append with entries and one without in progress. One more of each kind waits here, and
+//! is replaced by a newer one. Empty appends are queued separately, because the leadership checks for reads would otherwise
+//! displace entries.
 //!
 //! While the local log is full, appends reach the core without their entries, so that they still count as heartbeats. The reply
 //! is delayed briefly, because the leader retries immediately.
 //!
-//! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader.
-//! A *barred* member has lost acknowledged data. `Reply::Unfit` is the general refusal of a request.
+//! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader. A *barred* member
+//! has lost acknowledged data. `Reply::Unfit` is the general refusal of a request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +42,7 @@ struct Shared {
     receiving: Receiving,
 }
 
-/// Holds a sender's next append while the core processes the current one.
+/// Exists while one of a sender's appends has its `Turn`. `next` wakes the append that waits behind it, if there is one.
 #[derive(Default)]
 struct AppendSlot {
     next: Option<oneshot::Sender<()>>,
@@ -57,7 +58,7 @@ impl Drop for Turn {
     fn drop(&mut self) {
         let mut slots = self.inbox.0.slots.lock();
         let next = slots.get_mut(&self.key).and_then(|slot| slot.next.take());
-        // The waiter creates its own `Turn`.
+        // A waiter that is woken creates its own `Turn`, so the slot stays in use. Without a waiter, the slot is freed.
         if next.is_none_or(|next| next.send(()).is_err()) {
             slots.remove(&self.key);
         }
@@ -144,12 +145,17 @@ impl Inbox {
             Request::PreVote { last, .. } => {
                 Reply::PreVote(elections::would_vote(core, from, last).await)
             }
+            // A leader pings instead of appending when it has lost its quorum, and also to ask whether this member's disk is
+            // full.
             Request::Ping { .. } => Reply::Pong {
                 vote: Some(core.vote()),
                 full: core.log().is_full(),
             },
+            // A leader hands over in two steps. `TakeVote` has the other voters store a vote for its successor, and `Elect` then
+            // has the successor start its election. The receiver acts on either only if it still follows `leader`.
             Request::TakeVote { leader, vote } => Reply::Taken(core.take_vote(leader, vote).await),
             Request::Elect { leader, vote } => Reply::Taken(core.elect_as(leader, vote).await),
+            // The snapshot receiver handles the rest: the offer, the chunks and the installation of a snapshot.
             request => self.0.receiving.serve(core, request).await,
         }
     }
@@ -165,6 +171,7 @@ impl Inbox {
                 }
                 Some(slot) => {
                     let (sender, receiver) = oneshot::channel();
+                    // This drops the sender of an append that was already waiting, whose wait below then fails.
                     slot.next = Some(sender);
                     Some(receiver)
                 }
@@ -180,8 +187,8 @@ impl Inbox {
     /// Passes an append to the core once the sender's previous one has finished. If the disk is full, its entries are left out.
     async fn append(&self, from: MemberId, mut append: Append) -> Reply {
         let core = &self.0.core;
-        // Unless the sender is a deposed leader, restart the election timeout before the append waits for its turn, and
-        // remember the sender's vote, in order to detect data loss if the sender later restarts with a lower one.
+        // A sender with a lower vote is a deposed leader. Any other restarts the election timeout, before the append waits for
+        // its turn. Its vote is also remembered: if it later restarts with a lower one, it has lost data.
         if append.vote >= core.vote() {
             core.heard();
             core.peers().promises.record_vote(from, append.vote);
@@ -208,7 +215,8 @@ impl Inbox {
         }
         drop(turn);
         Reply::Append(match appended {
-            // The entries were left out, so the log matches only up to the entry before them.
+            // The entries were left out, so the log matches only up to the entry before them. If they were the first of the log,
+            // there is no such entry to report, and the append is refused.
             Ok(AppendEntriesResponse::Success) if full => match append.previous {
                 Some(previous) => Appended::Some(Some(previous)),
                 None => return Reply::Unfit,
@@ -226,6 +234,8 @@ impl Inbox {
             vote: exact_vote(vote),
             last_log_id: last.map(from_log_id),
         };
+        // This lock keeps the member from starting its own election while it decides on the request. Otherwise it could grant its
+        // vote, and at once run against the candidate that it has voted for.
         let _voting = self.0.core.voting().await;
         match self.0.core.raft().vote(request).await {
             Ok(answer) => Reply::Vote {

@@ -1,7 +1,12 @@
 //! Converts, reads and writes the PEP nodes and items of an imported account. No subscriber is notified.
 //!
-//! The import compares values as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and
-//! its payload. An affiliation's or a subscriber's is the name of its state. Storing `None` removes a value.
+//! An import can be repeated. It therefore splits the data into single *values*, each with a `Key`: a node's configuration, an
+//! item, an affiliation or a subscriber. `node_values` and `item_value` convert the old server's records to values. The caller
+//! (`merge.rs`) reads Eider's current value with `get`, and replaces or removes it with `put` unless it has been changed on Eider
+//! since the last import.
+//!
+//! Values are compared as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and its
+//! payload. An affiliation's or a subscriber's is the name of its state. Storing `None` removes a value.
 //!
 //! `service` is the account's bare JID, which is the address of its PEP service.
 
@@ -22,6 +27,7 @@ use super::{Problem, exceeds_limit};
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const SUBSCRIBED: &str = "subscribed";
 
+/// Checks a node's name or an item's id.
 fn name(text: &str) -> Result<String, String> {
     if check_xml_text(text)?.is_empty() {
         Err("its node or id is empty".to_owned())
@@ -44,7 +50,8 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
             Some(next) => config = next,
             None if var == ACCESS_MODEL => {
                 notes.push("its access model is unknown, so only the owner can read it".to_owned());
-                // Affiliations and subscribers are dropped too, because the whitelist model would let members read the node.
+                // Start again with the whitelist model. `config` is a map, so the appended pair replaces the invalid one, and the
+                // recursion ends there. Affiliations and subscribers are dropped, because members could still read the node.
                 let private = Node {
                     node: name,
                     config: node
@@ -65,6 +72,7 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
     let mut values = vec![(Key::Node(name.clone()), Some(encode(&config)))];
     for (jid, affiliation) in &node.affiliations {
         match (address(jid), affiliation.as_str()) {
+            // A PEP node's owner is always the account itself, and `none` is the default, so neither is stored.
             (_, "owner" | "none") => {}
             (Ok(jid), "publisher" | "publish-only" | "member" | "outcast") => {
                 let key = Key::NodeAffiliation(name.clone(), jid.bare_str().to_owned());
@@ -87,6 +95,7 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
     Ok(values)
 }
 
+/// Converts an item. If its publisher is missing or invalid, the account counts as the publisher.
 pub(super) fn item_value(
     owner: &BareJid,
     item: &Item,
@@ -107,6 +116,7 @@ pub(super) fn item_value(
     Ok((key, Some(format!("{publisher}\n{payload}"))))
 }
 
+/// The text that Eider currently has for a key, or `None` if it has none.
 pub(super) async fn get(
     storage: &dyn Storage,
     service: &str,
@@ -147,6 +157,7 @@ fn config_of(node: &PubsubNode) -> NodeConfig {
     serde_json::from_slice(&node.config).unwrap_or_default()
 }
 
+/// How many items a node keeps, and for how long. A node that does not persist items keeps 0.
 fn retention(config: &NodeConfig, limits: &Limits) -> PubsubRetention {
     PubsubRetention {
         items: u32::from(config.persist_items) * config.max_items.or_max(limits.pep_items),
@@ -169,6 +180,8 @@ async fn find_or_create_node(
         return Ok(found);
     }
     let now = eider_base::clock::timestamp();
+    // `Conflict` means either that the node was created meanwhile, or that the account has too many nodes. Reading the node again
+    // tells the two apart.
     match storage
         .pubsub_create(service, node, config.as_bytes(), limits.pep_nodes, now)
         .await
@@ -180,6 +193,7 @@ async fn find_or_create_node(
     found.ok_or_else(|| exceeds_limit("pep_nodes").into())
 }
 
+/// Creates or reconfigures a node, or removes it if `text` is `None`.
 async fn put_node(
     storage: &dyn Storage,
     limits: &Limits,
@@ -188,6 +202,8 @@ async fn put_node(
     text: Option<&str>,
 ) -> Result<(), Problem> {
     let Some(text) = text else {
+        // The import removes its own items before their node. Items that are still here count as published on Eider, and must not
+        // be deleted with the node.
         if !storage
             .pubsub_item_heads(service, name, 1)
             .await?
@@ -242,6 +258,7 @@ async fn publish(
     Ok(())
 }
 
+/// Stores the text for a key, or removes the value if `text` is `None`. `at` is an item's time of publication.
 pub(super) async fn put(
     storage: &dyn Storage,
     limits: &Limits,
@@ -274,6 +291,7 @@ pub(super) async fn put(
     };
     let node = storage.pubsub_node(service, name).await?;
     let node = node.ok_or_else(|| "its node does not exist".to_owned())?.id;
+    // A *relation* is an affiliation or a subscription. An affiliation is removed by setting it to `none`.
     let relation = PubsubRelation {
         node: name.clone(),
         jid: id_or_jid.clone(),

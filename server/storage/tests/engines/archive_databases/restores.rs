@@ -5,12 +5,23 @@
 //! `SCENARIO=point-in-time`, the main database is also restored by point-in-time recovery.
 //!
 //! `World` has the main database, the archive databases 1 ("a") and 2 ("b"), and an initial dump of each under the same index.
-//! Its archives belong to `ROOM` and the accounts 1 and 2. The *mover* moves old rows to the archive databases, and waits for a
-//! *grace time* before it deletes anything. A server may change an archive database only while it holds the *claim* on it.
+//! Its archives belong to `ROOM` and the accounts 1 and 2. Each starts with four messages that have already been moved.
+//!
+//! The *mover* moves old rows to the archive databases, and waits for a *grace time* before it deletes anything. `run_mover`
+//! takes that time and a limit of steps. `GRACE` never passes during a test, whereas zero stands for enough time passing. When
+//! the mover runs out of work, `run_mover` checks that any loss is reported, and that erasures and retractions have been applied.
 //!
 //! `send` takes the number of messages per archive, and whether their rows are compact (contain their stanza). `clear` takes an
-//! archive and the number of messages to keep, `restore` the index of a dump, and `run_mover` the grace time and a limit of
-//! steps. `drain` starts or stops emptying an archive database. `check_reads` returns the archives that report missing messages.
+//! archive and the number of messages to keep, `retract` an archive and which of its messages, and `restore` the index of a dump.
+//! `remove` deletes an account or a room, and `erase` also blanks an account's messages in the room. `drain` starts or stops
+//! emptying an archive database.
+//!
+//! `check_reads` checks all served messages, and returns the archives that report missing ones. `check_final_state` lets the
+//! grace time pass, accepts any loss as an operator would, and checks that no deleted or unknown row remains.
+//!
+//! A server may change an archive database only while it holds the *claim* on it: a row there that names the server's main
+//! database, and expires unless it is renewed. This protects against servers that run on a copy of the main database. `check`
+//! takes or renews the claims, and returns the status of each archive database.
 
 mod checks;
 mod world;
@@ -82,7 +93,8 @@ async fn run_seed(world: &mut World, seed: u64) {
         let newest = world.dumps.len() - 1;
         let choices = [newest, random.below(newest + 1)];
         world.restore(choices[random.below(2)]).await;
-        // A failed read reveals a loss to the mover, which must also find it alone.
+        // A failed read tells the mover about a loss, but the mover must also find it without that hint. So even seeds read
+        // first, and odd seeds run the mover first.
         if seed % 2 == 1 {
             world.run_mover(GRACE, usize::MAX).await;
         } else {
@@ -113,6 +125,8 @@ async fn random_restores_keep_the_rule() {
     }
 }
 
+/// The room's older messages are deleted for good, and its new ones are moved. A restored main database then expects the deleted
+/// messages, and a restored archive database lacks the new ones.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_loss_by_a_restore_of_either_side_is_reported_before_anybody_reads() {
     let mut world = World::start(None).await;
@@ -139,7 +153,8 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
     world.clear(ROOM, 0).await;
     world.remove(1).await;
     world.run_mover(GRACE, usize::MAX).await;
-    // The first restore goes back too far.
+    // The first restore goes back too far, to a main database that does not know the newer rows. They must survive it, so that
+    // the second restore finds everything.
     for dump in [MAIN, before_mistake] {
         world.restore(dump).await;
         world.run_mover(GRACE, usize::MAX).await;
@@ -147,7 +162,7 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
     }
     assert!(world.check_reads().await.is_empty());
 
-    // Erasure and retraction also reach deleted rows that are kept for the grace time.
+    // Erasure and retraction also reach deleted rows that are kept for the grace time, which `run_mover` checks.
     world.retract(2, 0).await;
     world.remove(2).await;
     world.clear(ROOM, 0).await;
@@ -155,6 +170,7 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
     world.run_mover(GRACE, usize::MAX).await;
     world.erase(1).await;
     world.run_mover(GRACE, usize::MAX).await;
+    // Once the grace time has passed, the same restore comes too late, and all three archives lack messages.
     world.run_mover(Duration::ZERO, usize::MAX).await;
     world.restore(before_mistake).await;
     assert_eq!(world.check_reads().await, [ROOM, 1, 2]);
@@ -166,6 +182,7 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     let mut world = World::start(None).await;
     let stored = world.stored_rows().await;
     let copy = world.open_copy(MAIN).await;
+    // This gives the copy's mover rows to delete, which the original still needs.
     copy.account_remove(world.model.archives[1].id, &[])
         .await
         .unwrap();
@@ -180,14 +197,15 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     let problem = databases.check().await.unwrap().remove(0).problem;
     assert!(problem.unwrap().contains("another main database"));
     assert!(databases.accept_loss("a").await.is_err());
-    // It can read, unless that needs a change.
+    // The copy can read. But after a retraction, a read must first write the tombstone to the archive database, and is refused.
     let other = world.model.archives[2].id;
     let (all, oldest) = (ArchiveFilter::default(), page(Direction::Forward, 1));
     let found = copy.archive_query(other, &all, &oldest).await.unwrap();
     store_tombstone(&copy, other, found.rows[0].pos.0).await;
     assert!(copy.archive_query(other, &all, &oldest).await.is_err());
 
-    // The original renews its claims, which is due after five seconds, and then restarts.
+    // A claim is renewed after five seconds, so make it six seconds older. The copy sees the renewal, and so knows that the
+    // original is in use. From then on it does not take the claim, not even when the original releases it during a restart.
     world
         .run_on_archives("UPDATE archive_claim SET renewed_at = renewed_at - 6000000")
         .await;
@@ -199,7 +217,8 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     world.open().await;
     world.check_final_state().await;
 
-    // Other servers have taken over during an outage. The original does not have to restart once they are gone.
+    // Other servers have taken the claim during an outage, and renew it. Unlike the copy, the original has held the claim before,
+    // so it takes it back without a restart once it has expired (`renewed_at = 0`).
     let take_over = "UPDATE archive_claim SET holder = 'other', renewed_at = renewed_at + 1";
     for _ in 0..2 {
         world.run_on_archives(take_over).await;
@@ -215,6 +234,8 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     assert_eq!(world.databases().check().await.unwrap()[0].problem, None);
 }
 
+/// A single server releases its claim when it stops. The members of a cluster share one claim, so a member must not release it: a
+/// copy of the main database could take it before the others renew it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_stops_leaves_the_claim_to_the_others() {
     let world = World::start(None).await;
@@ -252,10 +273,12 @@ async fn a_running_mover_applies_each_erasure_in_its_scope_and_again_after_a_res
     let mut mover = ArchiveMover::new(databases);
     let all = world.model.archives.clone();
     let sender = all[1].address.as_str();
+    // Delete all three archives. Their rows stay for the grace time, so only an erasure can remove them below.
     world.clear(ROOM, 0).await;
     world.remove(1).await;
     world.remove(2).await;
-    // What is left: the sender's messages in the room, the sender's archive, and the other account's archive.
+    // Each erasure names an account or a whole host, and the rooms from which its messages are erased too. The flags say what is
+    // left afterwards: the sender's messages in the room, the sender's archive, and the other account's archive.
     for (name, rooms, expected) in [
         ("other.org", ErasedRooms::None, [true, true, true]),
         (sender, ErasedRooms::None, [true, false, true]),
@@ -275,11 +298,14 @@ async fn a_running_mover_applies_each_erasure_in_its_scope_and_again_after_a_res
         assert_eq!(left, expected, "{name} {rooms:?}");
     }
     let stored = world.stored_rows().await;
+    // The restore brings the erased rows back, and the same mover must erase them again.
     world.restore_archives().await;
     world.drive(&mut mover, GRACE, usize::MAX).await;
     assert_eq!(world.stored_rows().await, stored);
 }
 
+/// Draining "a" copies the room's rows to "b", while "a" keeps them for the grace time. If "b" loses them meanwhile, the mover
+/// must notice that before it deletes the originals.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_drain_copies_rows_again_that_its_target_has_lost() {
     let mut world = World::start(None).await;
