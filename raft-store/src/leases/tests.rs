@@ -1,7 +1,13 @@
 //! Runs a holder against the leaders' ledgers over many schedules: a run must stop relying on its lease before it is declared
 //! dead. Consensus is modelled by its guarantees: who leads, when a quorum answered, and which entries survive.
 //!
-//! A *run* is one process of a member. `Holder` is its own view of its lease, and a `Ledger` is a leader's record of renewals.
+//! A *run* is one process of a member. `Holder` is its own view of its lease, and a `Ledger` is a leader's record of renewals. A
+//! renewal passes through the events `Send`, `Arrive`, `Answer` and `Granted`, with random delays. Each leader also checks its
+//! ledger four times a second, and proposes the run's death if the lease has expired. A run can announce a *failure timeout*, by
+//! which it agrees to be declared dead sooner than after a whole lease.
+//!
+//! Events are scheduled in real time, in microseconds, but the holder and the ledgers see only their own `SkewedClock`. A term is
+//! an index into `World::terms`. The ledgers get that index plus 1, because a new `Ledger` is in term 0 already.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -204,7 +210,8 @@ impl World {
         }
     }
 
-    /// Grants the renewal if the term is still current and the run is not known to be dead.
+    /// Grants the renewal if the term is still current and the run is not known to be dead. A leader knows of a death once it has
+    /// applied the entry, and from the start if that was proposed in an earlier term.
     fn answer(&mut self, now: u64, sent: u64, term: usize) {
         let is_known_dead = self
             .death
@@ -242,7 +249,8 @@ impl World {
         let clock = self.clocks[leader as usize].at(now);
         let ledger = &mut self.ledgers[leader as usize];
         let mut dead = ledger.dead(term as u64 + 1, &live, clock);
-        // One member is of a build without failure timeouts. Whether the run has led must not matter.
+        // Member 0 stands for an older build, which ignores failure timeouts. The others get the arguments with which they
+        // declare a run dead soonest: that it was the previous leader, and that they have a quorum (the second `true`).
         if let Some(timeout) = self
             .failure_timeout
             .filter(|_| leader > 0 && !live.is_empty())
@@ -281,6 +289,7 @@ fn a_lease_ends_before_its_run_is_declared_dead() {
             );
         }
     }
+    // The test means something only if many schedules had grants, and a death after a grant.
     assert!(
         grants > 20_000 && died > 1000,
         "{grants} grants, {died} died"

@@ -1,7 +1,12 @@
 //! Starts openraft from the recovered state, wraps its API, and detects when its main task (the core) stops.
 //!
-//! A snapshot is *published* once it is durable under its final name. The `Hub` delivers changes to watches, and `Pacing` delays
-//! appends while too many entries wait to be applied.
+//! `start` gives openraft its three parts: the `LogStore`, the state machine (`Machine`) and the `Network`. They get some
+//! helpers. The `Hub` delivers changes to watches, and `Waiters` has the callers that wait for their entries. `Pacing` delays
+//! appends while too many entries wait to be applied. The `ReadGate` blocks local reads until the entries found at startup are
+//! applied, so that no read returns an older state than before the restart.
+//!
+//! This crate, and not openraft, decides when to hold elections and writes the snapshots. A snapshot is *published* once it is
+//! durable under its final name.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -267,6 +272,7 @@ impl Core {
                 metrics.membership_config.clone()
             };
             let peers = &self.0.deps.peers;
+            // There is one set of voters, or two while the membership is changing (joint consensus).
             peers.set_voters(members::configurations(membership.membership()));
             self.0.leadership_changed.notify_all();
             if metrics.changed().await.is_err() {
@@ -422,8 +428,9 @@ impl Core {
         if purged.is_some_and(|purged| purged >= upto) || upto == 0 {
             return;
         }
-        // An error means that the core has stopped, which `watch_until_stopped` reports. The core purges only entries that it
-        // has seen in a snapshot, so this is repeated until the log is purged.
+        // The core purges only entries that it has seen in a snapshot. Triggering a snapshot builds nothing here: it makes the
+        // core fetch the published one. If the core has not done so when the purge arrives, a later call of this function repeats
+        // both requests. An error means that the core has stopped, which `watch_until_stopped` reports.
         let trigger = self.0.raft.trigger();
         let _ = trigger.snapshot().await;
         let _ = trigger.purge_log(upto).await;

@@ -1,5 +1,9 @@
-//! Routes presence and operator commands to a room. If the room runs on another cluster member, they are forwarded there. A *slot
-//! guard* keeps the room's slot from moving to another member until the job is in the room's queue.
+//! Routes presence and operator commands to a room, which handles each as a `Job` from its queue.
+//!
+//! The methods of `Rooms` here reach only rooms on this server. `WeakRooms` is the entry point for the presence service, and also
+//! forwards work as a peer message if the room's slot is on another cluster member. `peers.enter` decides that. It returns either
+//! a *slot guard*, which keeps the room's slot from moving until the job is in the room's queue, or the slot to send the message
+//! to. `peers.remote_slot` makes the same decision without keeping a guard.
 
 use std::sync::{Arc, Weak};
 
@@ -35,6 +39,7 @@ impl Rooms {
     /// Tells a room on this server that a client is active again (XEP-0352), so that it sends the presence that it held back.
     /// Does nothing if the session is on another cluster member and has become inactive again.
     pub async fn awake_locally(&self, client: &Arc<SessionHandle>, room: &BareJid) {
+        // `home` is the member that has a remote session, so it is `None` for a local one.
         if client.is_awake() || client.mailbox.home().is_none() {
             let work = Work::Awake(client.clone());
             self.0.enqueue(room, Job { work, done: None }).await;
@@ -110,8 +115,9 @@ impl RoomPresence for WeakRooms {
                         let _ = answer.await;
                     }
                 }
-                // The room is on another member, or earlier peer messages to its slot must not be overtaken. Only a join gets an
-                // error if no answer comes; other presence is awaited briefly.
+                // The room is on another member, or earlier peer messages to its slot must not be overtaken. A join waits for the
+                // answer, and gets an error if none comes. For other presence, `handled` waits only briefly, so that its effects
+                // normally come before those of the sender's next stanza.
                 Err(slot) => {
                     let peer_message = messages::SessionStanza {
                         who: sessions.describe(from),
@@ -174,7 +180,7 @@ impl RoomPresence for WeakRooms {
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if let Some(rooms) = self.0.upgrade().map(Rooms) {
-                // 0: the change was not made by a session.
+                // The last argument identifies the session that made the change. It is 0 because no session did.
                 rooms.subscriptions_changed(room, accounts, 0).await;
             }
         })

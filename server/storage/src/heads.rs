@@ -1,5 +1,10 @@
-//! A cache of the *head* of each archive: the position and time of its newest row. The single writer maintains the cache, so that
-//! a commit needs no read.
+//! A cache of the *head* of each archive: the position and time of its newest row. An archive belongs to an *owner*, which is an
+//! account or a room. The single writer maintains the cache, so that a commit needs no read.
+//!
+//! There is no index on time, so a search by time works on positions, and needs times that do not decrease with the position. If
+//! the clock goes back a little, a new row therefore gets the time of the previous one. If it is set back further, new rows
+//! follow it, so that a clock that was far ahead does not affect all later rows. That is reported as a `BackwardStep`, which the
+//! writer stores so that searches examine each row between its two times.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -27,7 +32,8 @@ pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
     backward_step: Option<BackwardStep>,
-    /// When the PostgreSQL writer last recorded in `meta` that compact rows exist (see `note_compact`).
+    /// When the PostgreSQL writer last recorded in the table `meta` that compact rows exist, a row format that older versions
+    /// cannot read. It is unrelated to the heads, and only keeps `note_compact` from writing that marker for every commit.
     pub compact_noted_at: Option<Instant>,
 }
 
@@ -39,7 +45,7 @@ pub(crate) struct BackwardStep {
 }
 
 impl Heads {
-    /// The owner's head, if it is cached.
+    /// The owner's head, if it is cached. It is moved to `recent`, so that the next rotation keeps it.
     fn find(&mut self, owner: AccountId) -> Option<&mut Head> {
         if !self.recent.contains_key(&owner)
             && let Some(head) = self.older.remove(&owner)
@@ -76,6 +82,7 @@ impl Heads {
         }
         let assigned = (Position(head.pos), Timestamp(head.at));
         if is_set_back {
+            // Each owner notices the step separately. Widen the one recorded step so that it covers them all.
             let step = self.backward_step.unwrap_or(BackwardStep {
                 from: previous_at,
                 to: at.0,

@@ -1,7 +1,13 @@
 //! Measures how full the process's memory is, and decides whether there is room for more clients.
 //!
-//! The page cache does not count, because the kernel reclaims it. Nor does freed memory that the allocator keeps for reuse:
-//! the resident size hardly falls when sessions end, so by that measure a server that was full once would stay full.
+//! *Occupied* memory is the process's heap, resident or swapped out, plus the kernel's memory for its connections. The page cache
+//! does not count, because the kernel reclaims it.
+//!
+//! *Used* memory is the occupied memory minus the *freed* memory, which the allocator keeps for reuse. The heap hardly shrinks
+//! when sessions end, so without this correction a server that was full once would stay full. `FreedMemory` estimates the freed
+//! part from how far the number of sessions and connections has fallen since the heap was last fully used.
+//!
+//! New sessions are refused while the used memory is at `FULL_PERCENT` of the limit or above.
 
 mod freed;
 mod system;
@@ -45,6 +51,9 @@ pub struct MemoryUse {
 
 impl MemoryUse {
     fn new(limit: u64, occupied: u64, freed: u64) -> Self {
+        // So close to the limit, a wrong estimate could exhaust the memory. The *hard stop* therefore ignores the freed memory,
+        // which makes the server count as full. It cannot wait for `occupied` to fall, because that may never happen, so it also
+        // ends when the estimate reaches a third of `occupied`.
         let is_at_hard_stop = occupied >= share(limit, HARD_STOP_PERCENT) && freed < occupied / 3;
         let freed = if is_at_hard_stop { 0 } else { freed };
         Self {
@@ -85,6 +94,7 @@ impl Metrics {
     /// The current use of memory, or `None` if there is no limit or the system does not report the use. `configured_limit` is
     /// `limits.memory_bytes`.
     pub fn memory_use(&self, configured_limit: Option<u64>) -> Option<MemoryUse> {
+        // A configured 0 turns the limit off. Without a configured value, the system's limit applies.
         if configured_limit == Some(0) {
             return None;
         }
@@ -95,7 +105,7 @@ impl Metrics {
         {
             let connections = self.connections.get().try_into().unwrap_or(0);
             let sessions: u64 = self.sessions.get().try_into().unwrap_or(0);
-            // Reading fails while the process is out of file descriptors.
+            // Reading fails while the process is out of file descriptors. The previous reading then stays in use.
             if let Some(reading) = system::read(Path::new("/"), connections) {
                 state.freed.update(reading.heap, sessions + connections);
                 state.reading = Some(reading);

@@ -1,6 +1,12 @@
 //! Follows the changes of shared groups, and sends the resulting roster pushes and presence to this member's sessions.
 //!
-//! Cluster members learn of a change in any order, so each user both sends its presence and requests that of the other.
+//! Each member keeps a copy of every host's groups (`HostGroups`) in `rosters.groups`. A change adds its host to the set `stale`
+//! there, and signals `some_stale`. `all_stale` is signalled if a notification may have been lost. `follow_stored_groups` waits
+//! for both, reads the affected hosts from the database, and compares the old copy with the new one. `announce` then applies the
+//! differences to each account that is online.
+//!
+//! Cluster members learn of a change in any order, so each of two new contacts both sends its presence and requests that of the
+//! other.
 //!
 //! A `View` has the contacts that groups give one account, and `merged_item` combines it with a stored roster item. The result is
 //! *hidden* if clients do not see it. A *contact policy* limits whom an account can talk to; a group's `talks_to` is the default
@@ -50,6 +56,7 @@ impl Change {
     /// The contacts that have changed for an account.
     fn contacts_of(&self, account: &str) -> Vec<String> {
         let (old, new) = (self.old.view(account), self.new.view(account));
+        // If the account itself has changed, any of its contacts may differ. Otherwise only the changed people can.
         let candidates: BTreeSet<&str> = if self.people.contains(account) {
             old.iter()
                 .chain(&new)
@@ -112,6 +119,7 @@ impl Presence {
         while config.changed().await.is_ok() {
             let after = admins(&config.borrow_and_update());
             let changes = AccountChanges::new(&self.sessions, &self.cache, self, &self.storage);
+            // `^` gives the accounts that were added to the option or removed from it.
             for account in &before ^ &after {
                 let cached = self.cache.cached(&account).flatten();
                 self.cache.forget_locally(&account);
@@ -153,16 +161,20 @@ impl Presence {
         }))
     }
 
+    /// Reads the stale hosts again, or all hosts if `reads_all` is set, and announces their changes.
     async fn refresh_stale(self: &Arc<Self>, reads_all: bool) -> Result<(), Error> {
         let (groups, storage) = (&self.rosters.groups, &*self.storage);
+        // The first call reads all groups without announcing anything. In later calls, `load` does nothing.
         groups.load(storage).await?;
         let _refreshing = groups.refreshing.lock().await;
         if reads_all {
+            // Include the hosts that are only in memory, because their last group may have been deleted.
             let hosts = [storage.group_hosts().await?, groups.hosts()].concat();
             groups.stale.lock().extend(hosts);
         }
         let stale = groups.stale.lock().clone();
         for host in stale {
+            // Clear the mark before reading, so that a change during the read sets it again. A failed read restores it.
             groups.stale.lock().remove(&host);
             let read = HostGroups::load(storage, &host).await;
             let new = read.inspect_err(|_| _ = groups.stale.lock().insert(host.clone()))?;
@@ -176,6 +188,7 @@ impl Presence {
         Ok(())
     }
 
+    /// Applies a change to the host's accounts that have sessions on this member, `ACCOUNTS_AT_ONCE` at a time.
     async fn announce(self: &Arc<Self>, host: &str, change: &Change) {
         let mut online = BTreeSet::new();
         for session in self.sessions.all() {
@@ -267,7 +280,8 @@ impl Presence {
             .into_iter()
             .map(|item| (item.jid.clone(), item))
             .collect();
-        // Otherwise each push would invalidate the account across the cluster, in case it has privacy lists.
+        // Put the account into the cache. `push_roster` must assume that an uncached account has privacy lists that refer to the
+        // roster, and would invalidate it across the cluster for each push.
         self.cache.load(account).await?;
         let (mut gained, mut lost) = (Vec::new(), Vec::new());
         // No stored version changes, so numbers that count up from the current time make the pushes' versions and ids unique.
@@ -305,13 +319,14 @@ impl Presence {
                 self.broadcast(&own, &session.privacy, &presence, Some(&session))
                     .await;
             }
-            // `probes()` is false for an invisible session that does not ask for the presence of its contacts.
+            // Only an available session has a priority. `probes()` is false for an invisible session that does not ask for the
+            // presence of its contacts.
             if session.priority().is_some() && session.probes() && !gained.is_empty() {
                 own.contacts = gained.clone();
                 tasks::spawn(self.clone().show_new_contacts(session, own));
             }
         }
-        // PEP is such a watcher, and sends the account the last items of each new contact.
+        // Watchers are other services that follow subscriptions. PEP is one, and sends the account each new contact's last items.
         for watcher in self.watchers() {
             for contact in gained.iter().filter(|contact| contact.state.to()) {
                 watcher.subscribed(&contact.jid, account);

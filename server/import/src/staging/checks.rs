@@ -1,9 +1,21 @@
 //! Decides which accounts and rooms (*owners*) can be imported, and computes the totals that are checked before the import
-//! starts.
+//! starts. It works on the temporary SQLite database that holds everything read from the old server.
 //!
-//! In the table `owner`, `head` is the `seq` of the account or room record, `problem` is why the owner is skipped, and `hashes`
-//! has one bit for each usable SCRAM hash. The owner with an empty name is the host, which owns shared groups. A *source* is one
-//! path on the command line. The table `unread` lists the kinds of data that could not be read completely.
+//! The table `record` has one row for each piece of data, such as a contact or a message. `seq` numbers the rows in the order of
+//! reading. `key` identifies a record among those of its `owner` and `kind`, and `digest` is a fingerprint of its whole content.
+//! `file` and `line` say where it came from. Each row of the table `file` has the number of its *source*, which is one path on
+//! the command line.
+//!
+//! In the table `owner`, `head` is the `seq` of the account or room record itself, or NULL if the data has none. `problem` is why
+//! the owner is skipped. `hashes` has a bit for each of the three SCRAM hashes with which the account can log in. All three are
+//! set, except for an enabled account that has no password and keys for only some hashes. The owner with an empty name is the
+//! host, which owns shared groups.
+//!
+//! A row of `skip` reports records that are left out: their host, kind and number, a file and a line, and the reason. The table
+//! `unread` lists the kinds of data that could not be read completely; an empty host or name there stands for all.
+//!
+//! In SQLite, `CROSS JOIN` is an ordinary join that fixes the order in which the tables are read. And in a query with one `max`
+//! or `min`, a group's other columns come from the row that has that value.
 
 use rusqlite::params;
 
@@ -14,10 +26,13 @@ use crate::sink::Error;
 /// An export without any of these is probably incomplete.
 const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Archived];
 
-/// Finds records with the same key, of which the last wins, and ranks the owners for sending. Accounts with the fewest SCRAM hashes
-/// come first, so that the host stops offering an unusable login mechanism at once. An account's rank is its number of hashes;
-/// rooms have rank 4, and groups 5. `repeated` has the last record for each such key, and `replaced` the earlier ones. With `max`
-/// or `min`, SQLite takes a group's other columns from the row that has that value.
+/// Finds repeated records, marks the owners that have data but no account or room record, and ranks the owners for sending.
+///
+/// Of the records with the same key, the last wins. The table `repeated` gets the last record for each such key, and `replaced`
+/// the earlier ones, each with whether it differs from the last and with the last one's file.
+///
+/// An account's rank is its number of SCRAM hashes; rooms have rank 4, and the host with its groups 5. A host stops offering a
+/// login mechanism if some account lacks its hash. Sending the accounts with the fewest hashes first makes that happen at once.
 const FINISH: &str = "
     CREATE TABLE repeated AS
         SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
@@ -97,8 +112,11 @@ impl Staging {
     /// Ends the reading: drops repeated records, and skips those of owners that are missing, invalid or ambiguous.
     pub fn finish(&mut self) -> Result<(), Error> {
         self.db.execute_batch(FINISH)?;
+        // If a source has records of a kind on a host, record that it *covers* that kind, which means that it has all such data.
+        // A repeated import removes missing data only for covered kinds.
         self.cover_present_kinds()?;
-        // Replacing a record is reported only if it differs, and is either a message or replaced from another source.
+        // A replaced record is reported only if it differs from the later one. The first statement reports such messages. The
+        // second reports the other kinds, but only if the later record comes from another source.
         let sql = "INSERT INTO skip SELECT host, kind, 1, file, line, name || ': a later message has the same id'
             FROM replaced CROSS JOIN record USING (seq) JOIN owner ON id = owner WHERE differs AND kind IN (?, ?)";
         self.add_skips(sql, [Kind::Archived as u8, Kind::Offline as u8])?;

@@ -1,8 +1,14 @@
 //! Pending pubsub notifications on PostgreSQL.
 //!
-//! Each node has a queue of *events*, which are numbered by `seq`. The column `told` records how far sending an event has got, in
-//! the pubsub engine's format. A node's *floor* is a number up to which it has no events, so that reads can skip deleted
-//! rows; 0 is always valid. A deleted node stays until its queue is empty, with its service changed to `SERVICE/ID`.
+//! Each node has a queue of *events* in `pubsub_event`, whose key is the node's id and the event's number, `seq`. An event is
+//! sent to the subscribers page by page, and then deleted. The column `told` records how far that has got, in the pubsub engine's
+//! format. A subscription gets only the events with numbers above its `since`, and so none that were queued before it existed.
+//!
+//! PostgreSQL keeps deleted rows while an older snapshot is open, which during a backup can be hours. To skip them, reads start
+//! above a node's *floor*, a number up to which it has no events. 0 is always a valid floor. `pubsub_pending_nodes` learns higher
+//! ones, and `pubsub_floors` caches them briefly for a limited number of nodes.
+//!
+//! A deleted node stays until its queue is empty. Its service is changed to `SERVICE/ID`, which frees its name for a new node.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -54,6 +60,7 @@ pub(super) async fn add_events(
     node: i64,
     messages: &[&[u8]],
 ) -> Result<(), Error> {
+    // `pubsub_size` has a row for each node with subscriptions, and `pubsub_child` for each node in a collection.
     let sql = "INSERT INTO pubsub_event (node, seq, message, told)
                SELECT $1, pubsub_next_seq($1), message, '' FROM unnest($2::bytea[]) message
                WHERE EXISTS (SELECT 1 FROM pubsub_size WHERE node = $1) OR EXISTS (SELECT 1 FROM pubsub_child WHERE node = $1)";
@@ -61,6 +68,7 @@ pub(super) async fn add_events(
     lease.execute(statement).await.map(drop)
 }
 
+/// Deletes an event that has been sent. If it was the last one of a deleted node, this also starts to remove that node.
 async fn complete_event(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Error> {
     let sql = "DELETE FROM pubsub_event WHERE node = $1 AND seq = $2";
     lease.execute(sqlx::query(sql).bind(node).bind(seq)).await?;
@@ -74,11 +82,17 @@ impl PubsubEvents for Postgres {
         after: i64,
         limit: u32,
     ) -> Result<Vec<PubsubPendingNode>, Error> {
-        // `untold` finds the oldest event of each node, within the key ranges that the floors leave. `NOT EXISTS` holds a node
-        // back while a deleted node of the same name still has events.
-        // `untold` skips from node to node in the index. The range on `service` matches `SERVICE/`, as '0' follows '/'.
-        // `LATERAL` and `OFFSET 0` force lookups by key. A join may scan a table, with all deleted rows that a backup still sees.
-        // The subqueries hide the parameters from the planner, which would otherwise plan each execution again.
+        // `untold` finds the oldest event of each node without reading the others. The three arrays describe ranges of the key,
+        // each of which starts after (`node`, `seq`) and ends before the node `high`. The first starts behind the node `after`,
+        // and each node with a known floor starts another at that floor. The first half of `untold` finds the first event of each
+        // range, and the recursive half repeatedly jumps to the next node's first event in that range.
+        //
+        // `NOT EXISTS` holds a node back while a deleted node of the same name still has events, so that subscribers get them in
+        // order. Its range on `service` matches all values that start with `SERVICE/`, because '0' follows '/'.
+        //
+        // `LATERAL` and `OFFSET 0` force lookups by key. A join might scan a table, including all the deleted rows that a backup
+        // keeps. The subqueries around the parameters hide them from the planner, which would otherwise plan each execution
+        // again.
         let sql = "WITH RECURSIVE untold (node, seq, high) AS (
                        SELECT e.node, e.seq, r.high FROM
                        unnest((SELECT $1::bigint[]), (SELECT $2::bigint[]), (SELECT $3::bigint[])) r (node, seq, high),
@@ -102,6 +116,7 @@ impl PubsubEvents for Postgres {
             .bind(ranges.before_nodes)
             .bind(i64::from(limit));
         let rows = self.all(statement).await?;
+        // The number before a node's oldest event is a floor for the next reads.
         for row in &rows {
             floors.note_oldest(get(row, 0)?, get(row, 3)?);
         }

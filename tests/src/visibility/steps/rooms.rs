@@ -1,12 +1,26 @@
 //! Steps that create and configure rooms, and that change who belongs to them.
 //!
-//! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
-//! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
-//! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//! `life` is the running test sequence. Its `model` predicts whether a request `Must`, `May` or `MustNot` succeed. Each step
+//! checks that it makes sense in the model, adds a sentence to the story of the test (`narrate`), sends its request, and updates
+//! the model if that succeeded. `require!` ends the step without an error unless its condition holds. `life.judge`, and
+//! `life.set`, which sends an IQ, fail if the outcome contradicts the verdict, and return whether the request succeeded.
+//!
+//! A step has random arguments: `who` acts on `whom` or `room`. `via` says whether a client takes the step, or an administrator,
+//! whose requests (`life.administer`) must always succeed. The flag `on` selects `a` in `step.or(a, b)` and in a narrated
+//! `[a|b]`. `pick` is a random number, by which `step.choose` selects too. `GROUP_ROOM` is the room of a shared group.
 //!
 //! Verdicts are ordered `MustNot`, `May`, `Must`. `&` takes the lower and `|` the higher, and `true` and `false` count as `Must`
-//! and `MustNot`. `must_if(false)` is `May`. `life.judge` and `life.set` fail if the outcome contradicts the verdict, and return
-//! whether the request succeeded. `step.pick` is a random number, and `GROUP_ROOM` is the room of a shared group.
+//! and `MustNot`. So `verdict & May` removes the certainty of success, and `verdict | May` that of failure. `must_if(false)` is
+//! `May`. The model also uses verdicts for facts that it cannot always know. A person's *standing* in a room has the affiliation
+//! (`rank`), and verdicts on whether they are an occupant (`occupancy`), may speak (`voice`), and have a reserved nickname
+//! (`has_nickname`).
+//!
+//! The model answers these questions. `reaches` and `reaches_room`: no block, contact policy or host isolation is in the way.
+//! `is_listed`: the person is on the ban list of the room's host. `filtered`: the `room_join` hook refuses the person. `bars`:
+//! the room is missing, has banned the person, or is only for members. `admits`: the room is reachable, and neither it, the ban
+//! list nor its owners' policies keep the person out. `may_enter`: in addition, the password and the hook let them in. `may_add`:
+//! one user may invite another or make them a member. `is_inside`: the person is an occupant or a subscriber.
+//! `has_policy_conflict`: a contact policy separates the person from an occupant or from all owners.
 
 use super::*;
 
@@ -27,7 +41,8 @@ pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
     life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
 }
 
-/// The assigned name of another member, if the step uses it as a nickname.
+/// In one step out of three, the display name that an administrator has assigned to another member, if there is one. Using it as
+/// a nickname must be refused. This also sets the story's `$whom` to that member.
 fn stolen_name(life: &mut Life<'_>, step: Step) -> Option<String> {
     let people = life.model.rooms[step.room].people;
     life.steal_name(|one| people[one].rank >= Rank::Member && step.pick.is_multiple_of(3))
@@ -49,6 +64,7 @@ fn narrate_entry(life: &mut Life<'_>, step: Step, verb: &str) -> (String, String
     (nick, password.unwrap_or("wrong".to_owned()), is_own)
 }
 
+/// Joins the room, and judges the outcome by `v`. Success requires the room's presence for the new occupant.
 async fn send_join(life: &mut Life<'_>, nick: &str, password: &str, v: Verdict) -> Result<bool> {
     let to = format!("{}/{nick}", life.names.room(life.step.room));
     let x = format!("<x xmlns='{MUC}'><password>{password}</password></x>");
@@ -58,6 +74,8 @@ async fn send_join(life: &mut Life<'_>, nick: &str, password: &str, v: Verdict) 
     life.judge(v, has_no_error && is_in)
 }
 
+/// The request that submits these settings. Their names get the prefix `muc#roomconfig_`, or `x-muc#roomconfig_` for
+/// `hidehistory`.
 fn configuration(fields: &[(&str, &str)]) -> String {
     let form = form(&format!("{MUC}#roomconfig"), fields);
     let form = form.replace("var='", "var='muc#roomconfig_");
@@ -73,6 +91,7 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     let owner = life.names.jid(who);
     let is_client = step.via == Via::Client;
     require!(id != GROUP_ROOM && !model.rooms[id].exists && HOST[who] == ROOM_HOST[id]);
+    // A destroyed room's name stays reserved, so only an administrator creates it again.
     require!(model.is_online(who) && !(is_client && model.rooms[id].was_destroyed));
     let is_allowed = model.reaches_room(who, id) && !model.is_listed(who, id);
     let verdict = Must & is_allowed & !model.filtered[who];
@@ -92,6 +111,7 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     room.is_members_only = !step.on;
     let owner = &mut room.people[who];
     owner.rank = Rank::Owner;
+    // A client has created the room by joining it. An administrator's command puts nobody in the room.
     owner.occupancy = Must & is_client;
     owner.voice = Must;
     Ok(())
@@ -107,7 +127,7 @@ pub async fn destroy(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.administer("room-destroy", fields, &command).await
 }
 
-/// `on` always restricts the room.
+/// Changes one setting. `on` always selects the value that restricts the room.
 pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     let id = step.room;
     let jid = life.names.room(step.room);
@@ -141,6 +161,7 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
         "hidehistory" => room.hides_history = step.on,
         _ => room.password = step.on.then(|| secret.clone()),
     }
+    // A new password ends the subscriptions of everybody but the owners.
     for standing in room.people.iter_mut().filter(|_| name == "roomsecret") {
         standing
             .subscribed
@@ -172,12 +193,16 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
     };
     require!(id != GROUP_ROOM && room.exists && model.exists(whom) && old != rank && old != Owner);
     require!(!is_client || model.is_online(who));
+    // Only owners may grant or take away the rank of an admin or an owner.
     let least = if old.max(rank) >= Admin { Owner } else { Admin };
+    // Making somebody else a member has its own rule. For any other change, success is certain only if the hook refuses nobody,
+    // and `who` and `whom` are different people who can reach each other.
     let is_clear_cut = !model.filtered.contains(&true) && model.reaches(who, whom) && who != whom;
     let verdict = match !is_domain && who != whom && old < Member && rank >= Member {
         true => requires_rank(life, least) & model.may_add(who, whom, id),
         false => requires_rank(life, least) & must_if(is_clear_cut),
     };
+    // Subscribing the person too is tried only by an administrator, and only for a member on the room's own host.
     let subscribes =
         !(is_client || step.on || is_domain) && rank >= Member && host == ROOM_HOST[id];
     let option = if subscribes { " --subscribe" } else { "" };
@@ -212,6 +237,7 @@ pub async fn invite(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(room.exists && model.is_online(who) && who != whom && room.rank(whom) == Rank::None);
     // An invitation that cannot be delivered causes an error whether or not it has made a member.
     require!(model.is_enabled(whom) && model.reaches(who, whom) && model.reaches_room(whom, id));
+    // The inviter must be inside the room, and at least an admin if it is only for members.
     let verdict =
         model.admits(who, id) & (requires_rank(life, Rank::Admin) | !room.is_members_only);
     let verdict = verdict & room.is_inside(who) & model.may_add(who, whom, id);
@@ -235,6 +261,7 @@ pub async fn join(life: &mut Life<'_>, step: Step) -> Result<()> {
     let verdict = life.model.may_enter(who, id, step.on) & is_own;
     require!(send_join(life, &nick, &password, verdict).await?);
     life.model.rooms[id].people[who].occupancy = Must;
+    // The checks after this step expect the room's history only for somebody who has just joined.
     life.model.joined[who] = Some(id);
     Ok(())
 }
@@ -258,8 +285,10 @@ pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
     let ns = "xmlns='urn:xmpp:mucsub:0'";
     let is_new = room.people[who].subscribed.is_none();
     require!(room.exists && model.is_online(who) && is_local(who));
+    // Somebody without a subscription subscribes, and `on` selects the right password. A subscriber unsubscribes if `on` is
+    // false.
     require!((step.tries_forbidden || !room.bars(who)) && (is_new || !step.on));
-    // Occupants and admins may be spared the password.
+    // Occupants and admins may be spared the password, so `may_enter` is told that it is known, and it is judged here instead.
     let is_spared = May & (room.is_inside(who) | (room.rank(who) >= Rank::Admin));
     let verdict = model.may_enter(who, id, true) & (is_spared | step.on | room.password.is_none());
     let (verdict, xml) = if is_new {
@@ -278,11 +307,13 @@ pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(life.set(&life.names.room(id), &xml, verdict).await?);
     let standing = &mut life.model.rooms[id].people[who];
     standing.subscribed = is_new.then_some(life.model.now);
+    // The end of a subscription can free the reserved nickname. The model treats it as uncertain after either request.
     standing.has_nickname = standing.has_nickname & May;
     Ok(())
 }
 
-/// XEP-0045 §7.10: reserves a nickname. Somebody who may not enter only makes a request, and here asks for another's nickname.
+/// Registers with a room (XEP-0045 §7.10). If the person may enter, that reserves the nickname. Otherwise it is only a request
+/// for membership, which must not reserve anything, so such a person asks for somebody else's nickname here.
 pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     let stolen = stolen_name(life, step);
     let who = step.who;
@@ -294,6 +325,7 @@ pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     let enters = model.admits(who, id) & (room.is_inside(who) | room.password.is_none());
     let reaches_service =
         model.reaches_room(who, id) && !model.is_listed(who, id) && rank != Rank::Outcast;
+    // For somebody who may not enter, the room may accept or refuse the request, unless a ban or another rule stops it.
     let verdict = (enters | May) & reaches_service & !model.filtered[who];
     let (nick, whose, verdict) = match (enters, stolen) {
         (Must, Some(name)) => (name, "$whom's assigned name", MustNot),
@@ -309,6 +341,8 @@ pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(life.set(&life.names.room(id), &xml, verdict).await?);
     let standing = &mut life.model.rooms[id].people[who];
     standing.has_registered = true;
+    // Somebody who may enter now has a reserved nickname. Anybody else may have one if they had one before or have an
+    // affiliation.
     standing.has_nickname = enters | (May & (standing.has_nickname | (rank != Rank::None)));
     Ok(())
 }
@@ -320,6 +354,7 @@ pub async fn update_ban_list(life: &Life<'_>, change: Option<String>) -> Result<
     life.site.update_ban_list(change, &rooms).await
 }
 
+/// Puts a person on the ban list of host A, or takes them off. Room 0 is on that host. The step is skipped if it changes nothing.
 pub async fn banlist(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(life.model.rooms[0].exists);
     require!(std::mem::replace(&mut life.model.listed[step.who], step.on) != step.on);
@@ -328,6 +363,7 @@ pub async fn banlist(life: &mut Life<'_>, step: Step) -> Result<()> {
     update_ban_list(life, Some(change)).await
 }
 
+/// Makes the `room_join` hook refuse a person, or stop refusing them. The test's hook reads `records.filtered`.
 pub async fn filter(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(std::mem::replace(&mut life.model.filtered[step.who], step.on) != step.on);
     life.narrate("the room_join filter [refuses|no longer refuses] requests that name $who");
