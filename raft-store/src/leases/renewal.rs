@@ -1,4 +1,13 @@
 //! Renews the lease of this run (this process) with the leader, which may be this member.
+//!
+//! A lease shows that the run is alive, and the leader declares a run dead if it does not renew in time. The lease counts from
+//! when a renewal was sent, not from when its grant arrived, because the leader may have granted it at any moment in between.
+//!
+//! After sending a renewal, the loop schedules another one after `SHORT_INTERVAL`. Only a quick grant postpones that to the
+//! normal interval. A change of the leader causes a renewal at once.
+//!
+//! A run with a *failure timeout* has agreed to be declared dead sooner than usual. It *suspends* its lease, which means that
+//! it stops relying on it, if no grant has come by `SUSPEND_EARLY` before that timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,6 +36,8 @@ const LEADER_SILENT: Duration = Duration::from_secs(1);
 impl Leases {
     /// Keeps renewing this run's lease, until the store closes or the lease is lost.
     pub(crate) async fn run_renewals(self) {
+        // `ended` completes when this run is declared dead or the store closes. `announce` writes the run's failure timeout to
+        // the store, where the leader reads it, and never completes.
         tokio::select! {
             biased;
             () = self.0.waiters.ended() => {}
@@ -39,6 +50,7 @@ impl Leases {
     async fn renewal_loop(&self) {
         let core = &self.0.core;
         let clock = core.clock();
+        // Wait until the run has registered. Its incarnation is the number that identifies it.
         let incarnation = self.0.waiters.run().await;
         let failure_timeout = self.0.failure_timeout;
         let interval = failure_timeout.map_or(INTERVAL, |time| time / RENEWALS_PER_TIMEOUT);
@@ -66,6 +78,7 @@ impl Leases {
                     Some(Renewed::Lost | Renewed::Not(_)) | None => {}
                 },
                 now = core.wait_leadership(changed) => (next_send, known) = (clock.now(), now),
+                // `clock.wait` converts a duration on the member's clock to a time to sleep. They differ only in simulations.
                 () = sleep(clock.wait(next_send.saturating_sub(clock.now()))) => {
                     let sent = clock.now();
                     let is_overdue = newest.is_some_and(|newest| sent >= newest + interval + SLOW_GRANT);
@@ -87,8 +100,9 @@ impl Leases {
         }
     }
 
-    /// The members to send a renewal to: normally just the leader. All voters are asked if the leader is silent, which saves a
-    /// round trip after an election, or if a grant is overdue, because a core blocked on its disk misses a leader change.
+    /// The members to send a renewal to: normally just the leader. All voters are asked if the leader is unknown or silent,
+    /// which saves a round trip after an election. They are also asked if a grant is overdue, because this member's Raft task
+    /// (the *core*) does not notice a new leader while it is blocked on its disk.
     fn possible_leaders(&self, is_overdue: bool) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let mut members = BTreeSet::from_iter(core.leader());

@@ -3,6 +3,11 @@
 //! The *model* is the reference history of all commits. To *resolve* is to ask for the outcome of a write that timed out. A
 //! *revision* numbers each change of the store. A *run* is one process of a member, identified by its *incarnation*. A
 //! process's tasks run behind its *gate*, through which the test pauses or kills them.
+//!
+//! Each put has a value that no other has, so the model can tell whether it was applied. A value whose write was reported as
+//! failed must never appear. The *floor* of a call is the highest revision that any client had been told by a quorum when the
+//! call began. Linearizability requires that the call sees no older state. A put can name a run as its key's *owner*, and is
+//! then refused if that run is dead.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -173,7 +178,8 @@ impl Client {
         (Instant::now() + time_limit, time_limit)
     }
 
-    /// Runs a call in a member's process. A late answer is a violation.
+    /// Runs a call in a member's process. A late answer is a violation, unless the process was paused or restarted meanwhile.
+    /// The client then gives up 20 seconds after the time limit.
     async fn call_in_process<T: Send + 'static>(
         &self,
         member: MemberIndex,
@@ -235,6 +241,8 @@ impl Client {
                     .insert(id, (member, process.start_number, puts));
                 Ok(())
             }
+            // The result is too old to be remembered, or this run was declared dead. The write may or may not have been
+            // applied, and it cannot be resolved either.
             Err(Error::Stale | Error::Dead) => Ok(()),
             Err(error) => {
                 history.counts.refused += 1;
@@ -393,12 +401,14 @@ impl Client {
                 let pairs = puts.iter().zip(&outcomes);
                 let mut check = pairs.map(|(put, outcome)| match outcome {
                     Ok(WriteOutcome::Written(revision)) => {
+                        // The floor of the original call was not kept, and today's may be above this write. So none applies.
                         check_written(&model, put, *revision, Revision(0))
                     }
                     _ => Ok(()),
                 });
                 check.find(Result::is_err).unwrap_or(Ok(()))
             }
+            // The store no longer knows the outcome, so there is nothing to check.
             Ok(Resolution::Dead | Resolution::Stale) => Ok(()),
             Err(_) => {
                 history.unknown.insert(id, (member, start_number, puts));
@@ -489,7 +499,9 @@ fn check_written(
     if !matches_model {
         return Err(format!("{}, but the model has {stored:?}", describe()));
     }
-    // A delete that changed nothing returns the store's current revision.
+    // A delete that changed nothing returns the store's current revision, which belongs to another write. The condition can be
+    // checked against the preceding revision only if this write has certainly created `revision`. That is so for a put, and for
+    // a delete that required the key to exist.
     let changed = put.value.is_some() || matches!(put.expect, Expect::Revision(_));
     if changed {
         let before = model.value_at(&put.key, Revision(revision.0 - 1));
@@ -506,7 +518,7 @@ fn check_written(
             ));
         }
     }
-    // Deleting an absent key creates no revision.
+    // A put must be above the floor. A delete may be at the floor, because deleting an absent key creates no revision.
     let min_revision = floor.0 + u64::from(put.value.is_some());
     if revision.0 < min_revision {
         return Err(format!(
@@ -550,6 +562,7 @@ fn check_read(
     if revision > model.state().revision() {
         return Err(format!("a read at {revision}, which is not committed"));
     }
+    // A log entry can make several changes, each with its own revision. Readers must see all of them or none.
     if !model.is_entry_boundary(revision) {
         return Err(format!("a read at {revision}, in the middle of an entry"));
     }

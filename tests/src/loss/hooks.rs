@@ -1,5 +1,11 @@
-//! A webhook that filters every message and is notified of it. The events that it accepts must
-//! match each archive, without gaps or duplicates and in order.
+//! The webhook of the loss test, in which clients send numbered messages while the server is killed and restarted.
+//!
+//! The server calls the webhook twice for a message. As a *filter*, it is asked whether the message is allowed, and always
+//! agrees. Later it is notified with an *event*, which the server stores with the message and repeats under the same id until
+//! it is accepted. The accepted events must match each archive, without gaps or duplicates and in order.
+//!
+//! The test identifies accounts and rooms by number. A `Message` is the sender, recipient and sequence number that a body
+//! encodes.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -73,9 +79,11 @@ impl Hooks {
         let noted = accepted.clone();
         task.spawn(async move {
             loop {
+                // An error only means that no call has come for a while.
                 let Ok(call) = webhook.call().await else {
                     continue;
                 };
+                // A call that neither branch answers is dropped, which refuses it with the status 500.
                 if call.event["type"] == "filter.message" {
                     call.answer(200, r#"{"allow":true}"#);
                 } else if call.verify(WEBHOOK_SECRET).is_ok() && random.below(REFUSE_EACH) > 0 {
@@ -103,7 +111,8 @@ impl Hooks {
         }
     }
 
-    /// Compares the events with what the killed server has stored, and adds the differences to the verdict.
+    /// Compares the events with what the killed server has stored, and adds the differences to the verdict. `Verdict::report`
+    /// records a description and returns 1, so that it can be added to a count.
     pub async fn judge(
         &self,
         verdict: &mut Verdict,
@@ -122,7 +131,8 @@ impl Hooks {
             ));
             verdict.undelivered += missing;
         }
-        // Nobody waited for the events of messages that were stored but never acknowledged.
+        // `wait` has covered only acknowledged messages. Others may be in an archive too, with their events still in the
+        // server's queue in the database. Read that queue, and treat those events as accepted.
         let mut start = eider_storage::HookCursor::default();
         let heads = storage.hook_event_heads(NAME, &mut start, u32::MAX).await?;
         let numbers: Vec<i64> = heads.iter().map(|head| head.number).collect();
@@ -139,6 +149,7 @@ impl Hooks {
         }
         for (recipient, id) in archives(observations, storage).await? {
             let mut archive = archived(storage, id).await?;
+            // An account's archive also has the messages that it sent, whose events are listed under their recipients.
             archive.retain(|message| message.recipient == recipient);
             let events = accepted.messages.remove(&recipient).unwrap_or_default();
             let differs = |index: &usize| events.get(*index) != archive.get(*index);
@@ -154,6 +165,7 @@ impl Hooks {
     }
 }
 
+/// The messages, direct or in rooms, that the server has acknowledged to their senders.
 fn acknowledged(observations: &Observations) -> Vec<Message> {
     let in_rooms = observations.rooms.iter().map(|rooms| &rooms.record);
     let records = in_rooms.chain([&observations.record]);
@@ -162,7 +174,7 @@ fn acknowledged(observations: &Observations) -> Vec<Message> {
         .collect()
 }
 
-/// The number and the key of each account and room that has an archive.
+/// The test's number and the database's id of each account and room that has an archive.
 async fn archives(
     observations: &Observations,
     storage: &dyn Storage,

@@ -1,4 +1,8 @@
-//! Reads an owner's records back, in batches and in the order in which they are stored.
+//! Reads an owner's records back from the staging database, in batches for the server to import.
+//!
+//! The *staging* database is a temporary SQLite file that holds everything that was read from the old server. An *owner* is the
+//! account, room or host that a record belongs to. Its records are ordered by kind, then by time (`at`), and then by the order
+//! in which they were read (`seq`).
 
 use std::ops::RangeInclusive;
 
@@ -39,13 +43,15 @@ impl Origin {
 pub struct Cursor {
     owner: i64,
     last_kind: u8,
-    /// The ends of the latest batch and of the one before.
+    /// The position of the last record of the latest batch. The next batch starts after it.
     after: Position,
+    /// The value of `after` before the latest batch was read. `reject` needs it to find that batch again.
     before: Position,
     is_done: bool,
 }
 
 impl Cursor {
+    /// A cursor at the start of the records of the owner `staged` that have one of these kinds.
     pub fn new(staged: &Staged, kinds: RangeInclusive<Kind>) -> Cursor {
         let start = (*kinds.start() as u8, i64::MIN, 0);
         Cursor {
@@ -67,6 +73,7 @@ impl Staging {
     /// The next records, and the origin of each.
     pub fn batch(&self, cursor: &mut Cursor) -> Result<(Vec<Record>, Vec<Origin>), Error> {
         let (mut records, mut origins, mut bytes) = (Vec::new(), Vec::new(), 0);
+        // The condition on `(kind, at)` is implied by the next one. It matches the columns of the index `record_order`.
         let sql = "SELECT kind, at, seq, key, file, line, json FROM record
             WHERE owner = ?1 AND (kind, at) >= (?2, ?3) AND (kind, at, seq) > (?2, ?3, ?4) AND kind <= ?5 ORDER BY kind, at, seq";
         let mut query = self.db.prepare_cached(sql)?;
@@ -80,6 +87,7 @@ impl Staging {
             let (kind, at, seq, key, file, line, json): (u8, i64, i64, i64, i64, i64, String) =
                 row.try_into()?;
             let mut record: Record = serde_json::from_str(&json)?;
+            // A group's members are not in its JSON, but in the table `member`, under the group's `key`.
             if let Record::Group { name, members, .. } = &mut record {
                 *members = self.members(cursor.owner, key, name, (file, line))?;
             }
@@ -104,6 +112,8 @@ impl Staging {
         group: &str,
         file_line: FileLine,
     ) -> Result<Vec<String>, Error> {
+        // A group's owner is its host. The second join looks for each member's account on that host. An account that was
+        // skipped has been deleted from `owner`, so it is not found.
         let sql = "SELECT member.name, account.id IS NOT NULL FROM member JOIN owner host ON host.id = member.owner
             LEFT JOIN owner account ON (account.host, account.is_room, account.name) = (host.host, 0, member.name)
             WHERE member.owner = ? AND key = ?";
@@ -121,8 +131,10 @@ impl Staging {
         Ok(members)
     }
 
-    /// Skips the latest batch, and all records of its owner that follow it.
+    /// Skips the latest batch, which the server has refused, and all records of its owner that follow it.
     pub fn reject(&mut self, cursor: &Cursor, reason: &str) -> Result<(), Error> {
+        // `skip_owners` reports all records that the owner still has, with its `problem` as the reason. The earlier batches
+        // were already sent, so their records are deleted first to keep them out of that report.
         let (kind, at, seq) = cursor.before;
         let sql = "DELETE FROM record WHERE owner = ? AND (kind, at, seq) <= (?, ?, ?)";
         self.run(sql, params![cursor.owner, kind, at, seq])?;

@@ -9,6 +9,10 @@
 //! `configure` takes pairs of a configured name and the database behind it. `retract` takes an owner and a position, and `expire`
 //! an owner, the oldest time to keep and the number of rows to keep. `move_old_rows` moves all but the last month, without a
 //! grace time. A *discard* is the deletion of an owner's copy from an archive database.
+//!
+//! So the months are 186, 155, 124, 93, 62, 31 and 0 days old, and each has 100 rows of owner 0 and 5 of each other owner. A
+//! complete move takes 600, 30 and 9 rows. With `GRACE`, rows are copied but their originals stay. `count` takes a database and
+//! the rest of a `SELECT count(*) FROM` query. `clone_database` stands for a backup, and configuring the clone for a restore.
 
 mod health;
 mod restores;
@@ -28,6 +32,7 @@ const GRACE: Duration = Duration::from_secs(3_600);
 /// The rows that never move: the last month of two owners, and the third one's rows from its undelivered message on.
 const UNMOVED_ROWS: i64 = 100 + 5 + 26;
 
+/// Backs up the PostgreSQL side, and restores the backup into the storage that `config` describes.
 async fn restored(twins: &Twins, config: &Config) -> Side {
     let backup = twins.directory.join("backup");
     twins
@@ -46,6 +51,7 @@ async fn restored(twins: &Twins, config: &Config) -> Side {
     }
 }
 
+/// The problem that a check reports for the first archive database, or an empty text.
 async fn problem(twins: &Twins) -> String {
     twins
         .databases()
@@ -60,6 +66,7 @@ async fn problem(twins: &Twins) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
     let twins = Twins::start().await;
+    // Closing a month records its *spans*: the range of positions that each owner has in it, in total and with each peer.
     assert!(twins.count("main", "archive_span") > 0);
     // The clock is set back into a closed month.
     for Side { storage, owners } in [&twins.postgres, &twins.sqlite] {
@@ -77,7 +84,9 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
     }
     twins.retract(0, 150).await;
     twins.assert_reads_agree().await;
-    // The month with the undelivered message was once much larger.
+    // A partition is dropped when it is *sparse*: empty, or mostly unused space. Make the one with the undelivered message
+    // large, by inserting and deleting 5,000 rows for the unused id 0. Retention then empties the three oldest months, except
+    // for that message, which has to be moved to another partition.
     let bloat = "INSERT INTO archive SELECT 0, n, month, at, NULL, flags, kind, peer FROM archive, generate_series(1, 5000) n
                  WHERE flags & 2 = 2; DELETE FROM archive WHERE owner = 0; DELETE FROM archive_span WHERE owner = 0";
     twins.server.sql("main", bloat).unwrap();
@@ -98,7 +107,8 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
     let partitions = || twins.count("main", "pg_inherits WHERE inhparent = 'archive'::regclass");
     let before = partitions();
     while s.sweep(NOW).await.unwrap() > 0 {}
-    // A reader has its snapshot, but no lock on the archive yet.
+    // A reader has its snapshot, but no lock on the archive yet. That snapshot has the undelivered message in its old
+    // partition, so the drop must wait until the reader has finished.
     let snapshot = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT FROM meta";
     let mut reader = OtherClient::holding(&twins.server, "main", snapshot).await;
     s.reclaim_space().await.unwrap();
@@ -106,6 +116,7 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
     assert_eq!(reader.count(undelivered).await, 1);
     reader.commit().await;
     s.reclaim_space().await.unwrap();
+    // The three months are gone, and so are the spans of `peer1`, who occurs only in the second month.
     assert_eq!(partitions(), before - 3);
     assert_eq!(
         twins.count("main", "archive_span WHERE peer = 'peer1@example.org'"),
@@ -118,12 +129,14 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
 async fn archives_read_the_same_while_databases_are_added_and_drained() {
     let twins = Twins::start().await;
     let all = [("a", "a"), ("b", "b"), ("c", "c"), ("d", "d")];
+    // Each owner gets its own database. The main one still has all originals.
     twins.configure(&all[..3]);
     twins.run_mover(10, GRACE, 100).await;
     assert_eq!(
         ["main", "a", "b", "c"].map(|name| twins.count(name, "archive")),
         [770, 600, 30, 9]
     );
+    // Change copied rows, and stop the mover halfway. It deletes 500 originals at a time, which leaves 100 of owner 0's.
     twins.retract(0, 2).await;
     twins.expire(1, None, Some(33)).await;
     twins.run_mover(10, Duration::ZERO, 2).await;
@@ -135,6 +148,8 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     twins.assert_reads_agree().await;
     twins.move_old_rows().await;
 
+    // Draining `a` moves the first owner to `d`, the database with the fewest owners. One row is retracted during that move,
+    // and the oldest one expires, which leaves 599.
     twins.configure(&all);
     assert!(twins.databases().set_draining("a", true).await.unwrap());
     twins.run_mover(10, GRACE, 2).await;
@@ -148,7 +163,8 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     );
     twins.configure(&all[1..]);
 
-    // No archive database has seen this change when the backups begin.
+    // A backup includes the rows in archive databases. It must also have this retraction, which the mover has not applied to
+    // them yet. The restore puts the rows into the main database, with one partition for each of the seven months.
     twins.retract(0, 202).await;
     let file = Config::Sqlite(SqliteConfig::new(twins.directory.join("restored")));
     let other = Config::Postgres(PostgresConfig::new(
@@ -165,6 +181,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
         7
     );
 
+    // If all archive databases are drained, the rows return to the main one.
     for (name, _) in all {
         twins.databases().set_draining(name, true).await.unwrap();
     }
@@ -184,6 +201,8 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
 async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     let twins = Twins::start().await;
     twins.configure(&[("a", "a")]);
+    // Back up `a` after the first step ("early"), and again when all rows are copied ("late"). Then restore the early backup,
+    // and remove more rows from it. The originals still exist, so the mover must copy the missing rows again.
     twins.run_mover(10, GRACE, 1).await;
     twins.clone_database("a", "early");
     twins.run_mover(10, GRACE, 100).await;
@@ -197,6 +216,9 @@ async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     assert_eq!(twins.count("main", "archive"), UNMOVED_ROWS);
     twins.assert_reads_agree().await;
 
+    // Make one change of each kind to the moved rows: a retraction, the expiry of the first owner's oldest 100 rows, the
+    // erasure of a peer's address, and the removal of the second owner. The late backup predates all of them, and restoring it
+    // must undo none. In both databases, 500 rows of the first owner and 9 of the third remain.
     twins.retract(0, 302).await;
     twins.expire(0, Some(days_ago(160)), None).await;
     for Side { storage, owners } in [&twins.postgres, &twins.sqlite] {
@@ -224,8 +246,13 @@ async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     }
 }
 
-/// Of the first owner's 700 rows, the main database keeps the newest 400. The backup "outdated" has only 200 of the other 300, so
-/// 600 are left once the loss is accepted.
+/// Two months are moved before the backup "outdated", and a third after it. Three more are only copied. Of the first owner's
+/// 700 rows, the main database therefore keeps the newest 400. The backup has only 200 of the other 300, so 600 are left once
+/// the loss is accepted. `accept_loss` returns the number of owners that have lost rows.
+///
+/// Setting `due_at` to 0 ends the wait for the grace time, so that the next mover examines the copies at once. With each wrong
+/// database, the 400 rows can still be read. A page that needs the others fails, except with `archive_query_available`, which
+/// leaves them out.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wrong_empty_or_old_database_is_recognised() {
     let twins = Twins::start().await;
@@ -303,6 +330,7 @@ async fn two_movers_can_be_interrupted_anywhere() {
     let twins = Twins::start().await;
     twins.configure(&[("a", "a"), ("b", "b")]);
     for round in 0..60 {
+        // Drain `a` from round 20, and `b` too from round 40.
         if round == 20 || round == 40 {
             twins.assert_reads_agree().await;
             twins
@@ -311,6 +339,7 @@ async fn two_movers_can_be_interrupted_anywhere() {
                 .await
                 .unwrap();
         }
+        // Each mover is cancelled after a time that differs from round to round, so that it stops at many different points.
         let interrupted = async |millis: usize| {
             let mut mover = ArchiveMover::new(twins.databases());
             let step = mover.step(days_ago(10), Duration::ZERO);
@@ -332,6 +361,7 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
     // No row is this old, so it only creates the tables.
     twins.run_mover(1_000, GRACE, 1).await;
     let owner = twins.postgres.owners[0].0;
+    // The trigger makes the first insert wait for an advisory lock, which the client `pause` holds until it commits.
     let trigger = format!(
         "CREATE SEQUENCE calls; CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
          IF nextval('calls') = 1 THEN PERFORM pg_advisory_xact_lock(1); END IF; RETURN new; END $$;
@@ -388,6 +418,7 @@ async fn a_discard_waits_for_the_uncommitted_batch_of_a_paused_mover() {
     pause_mover(&twins, "archive", async |mut pause: OtherClient| {
         remove_first_owner(&twins).await;
         let resume = async move {
+            // The paused mover is waiting for one lock. The second is awaited when the other mover's discard waits for it.
             let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
             until("the discard waits", async || {
                 pause.count(waiting).await >= 2

@@ -1,4 +1,8 @@
 //! Reads and writes the three places in which an account's bookmarks are stored.
+//!
+//! The *native* node is the PEP node of XEP-0402. It holds the list of bookmarks, with one item for each room. Older clients
+//! use one of two *legacy* stores: private XML, or the PEP node `storage:bookmarks`. Each of these has a copy of the whole list
+//! in a single `storage` element (XEP-0048).
 
 use std::collections::BTreeMap;
 
@@ -46,10 +50,11 @@ pub struct Stores<'a> {
     pep: &'a Pep,
     request: &'a Request,
     account: AccountId,
-    /// By room.
+    /// The items of the native node, by the room's normalised JID.
     native: BTreeMap<String, Item>,
     /// The copy in private XML.
     pub private: Option<Element>,
+    /// The copy in the legacy PEP node.
     legacy_node: Option<Element>,
 }
 
@@ -80,7 +85,8 @@ impl<'a> Stores<'a> {
             .collect()
     }
 
-    /// Reads the stores and makes each contain the bookmarks of all. Returns what the legacy node contained before.
+    /// Reads the stores, and makes each contain the bookmarks of all. A copy can have additional ones if an older version of
+    /// the server stored it. Returns what the legacy node contained before, which is what its clients were last notified of.
     pub async fn merge(&mut self) -> Result<List, StanzaError> {
         self.read_nodes().await?;
         self.private =
@@ -91,6 +97,7 @@ impl<'a> Stores<'a> {
             parse(self.private.as_ref()),
         );
         let mut list = self.list();
+        // If a room is in several stores, the native bookmark wins. The copies only supply a missing name, nick or password.
         for (room, bookmark) in published.clone().into_iter().chain(private) {
             let known = list.entry(room).or_insert_with(|| bookmark.clone());
             known.complete_from(bookmark);
@@ -119,6 +126,7 @@ impl<'a> Stores<'a> {
         Ok(())
     }
 
+    /// Reads the items of one of the account's PEP nodes: all of them, or the newest `max_items`.
     async fn items(
         &self,
         node: &str,
@@ -135,7 +143,8 @@ impl<'a> Stores<'a> {
             return Ok(Vec::new());
         };
         if max_items.is_none() && answer.has("set", ns::RSM) {
-            // A list that does not fit into one answer would not fit into one legacy item either.
+            // The paging element shows that the answer is incomplete. A list that does not fit into one answer would not fit
+            // into one legacy item either.
             return Err(StanzaError::over("pep_item_bytes"));
         }
         let items = answer.child("items", ns::PUBSUB).into_iter();
@@ -149,7 +158,7 @@ impl<'a> Stores<'a> {
         list: &List,
         submitted: Option<(Legacy, &Element)>,
     ) -> Result<(), StanzaError> {
-        // The node would make room by dropping its oldest bookmarks.
+        // Refuse a list that is too long, because the native node would otherwise make room by dropping its oldest bookmarks.
         let max = self.request.config.limits.pep_items;
         if list.len() > max as usize {
             let text = format!("an account can have at most {max} bookmarks");
@@ -176,7 +185,8 @@ impl<'a> Stores<'a> {
         Ok(())
     }
 
-    /// §5.3.2: only changed items cause notifications.
+    /// Makes the native node contain `list`. It writes only the items that differ, so that only those cause notifications
+    /// (XEP-0402 §5.3.2).
     async fn write_native(&mut self, list: &List) -> Result<(), StanzaError> {
         let removed = self
             .native

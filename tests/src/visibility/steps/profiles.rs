@@ -6,6 +6,10 @@
 //!
 //! Each step writes a unique text, its *value*. The *diary* is a made-up PEP node.
 //! `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
+//!
+//! The model keeps a `Profile` for each value, under the number of the step that wrote it (`model.now`). From these it later
+//! decides who may see the value. Its flag `is_in_card` says that an avatar must also be shown in its owner's vCard. That is
+//! required only if the avatar was published as `open`, and the owner has not used `restrict` since.
 
 use aws_lc_rs::digest::SHA1_FOR_LEGACY_USE_ONLY as SHA1;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -15,7 +19,8 @@ use super::*;
 const METADATA: &str = "urn:xmpp:avatar:metadata";
 const ACCESS: [&str; 3] = ["open", "presence", "whitelist"];
 
-/// Records the value of the current step, which replaces the values of these fields.
+/// Records the value of the current step as the owner's `field`. The owner's earlier values of the fields in `replaces` are no
+/// longer current.
 fn record(model: &mut Model, owner: Person, field: Field, replaces: &[Field]) {
     for old in model.profiles.values_mut().filter(|old| old.owner == owner) {
         old.is_current &= !replaces.contains(&old.field);
@@ -40,6 +45,7 @@ pub async fn card(life: &mut Life<'_>, step: Step) -> Result<()> {
     let names = life.names;
     require!(life.model.is_online(who));
     let mut xml = format!("<DESC>{}</DESC>", names.value(life.model.now));
+    // `pick` is a random number, so about half of the steps try to use another account's name, which the server may refuse.
     let stolen = life.steal_name(|one| HOST[one] == HOST[who] && step.pick.is_multiple_of(2));
     let with = stolen
         .as_ref()
@@ -54,18 +60,20 @@ pub async fn card(life: &mut Life<'_>, step: Step) -> Result<()> {
     let xml = format!("<vCard xmlns='vcard-temp'>{xml}</vCard>");
     let verdict = must_if(stolen.is_none());
     require!(life.set(&names.jid(who), &xml, verdict).await?);
+    // `Note` is the text in the vCard. A vCard without a photo also removes the avatar.
     let replaced = [Field::Note, Field::Avatar];
     record(&mut life.model, who, Field::Note, &replaced);
     Ok(())
 }
 
-/// The nodes of the avatar or the diary.
+/// The PEP nodes of the avatar or the diary. An avatar has two, for its data and its metadata (XEP-0084).
 fn nodes(step: Step) -> impl Iterator<Item = &'static str> {
     let data = pep_node(step.or(Field::Avatar, Field::Diary));
     [data].into_iter().chain(step.on.then_some(METADATA))
 }
 
-/// Sets the access model of the avatar or the diary, if it has been published before.
+/// Sets the access model of the avatar or the diary in the model. If it has been published before, its nodes exist, and are
+/// reconfigured too.
 async fn set_access(life: &mut Life<'_>, step: Step) -> Result<()> {
     let field = step.or(Field::Avatar, Field::Diary);
     let access = step.choose(&ACCESS);
@@ -79,6 +87,7 @@ async fn set_access(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
+/// Publishes an avatar or a diary entry with a random access model.
 pub async fn publish(life: &mut Life<'_>, step: Step) -> Result<()> {
     let field = step.or(Field::Avatar, Field::Diary);
     let access = step.choose(&ACCESS);
@@ -86,6 +95,8 @@ pub async fn publish(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.narrate(&format!("$who publishes [an avatar|a diary] as {access}"));
     set_access(life, step).await?;
     let text = life.names.value(life.model.now);
+    // An avatar's id is the SHA-1 of its image. The value has twelve characters, so it also serves as the Base64 form of a
+    // nine-byte image.
     let id = step.or(hex_digest(&SHA1, &STANDARD.decode(&text)?), "one".into());
     let info = format!("<info id='{id}' bytes='9' type='image/png'/>");
     let data = format!("<data xmlns='{}'>{text}</data>", pep_node(field));
@@ -101,6 +112,7 @@ pub async fn publish(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
+/// Changes the access model of a published avatar or diary to a random one, which may also be more open.
 pub async fn restrict(life: &mut Life<'_>, step: Step) -> Result<()> {
     let field = step.or(Field::Avatar, Field::Diary);
     let access = step.choose(&ACCESS);
@@ -112,6 +124,7 @@ pub async fn restrict(life: &mut Life<'_>, step: Step) -> Result<()> {
     set_access(life, step).await
 }
 
+/// An administrator assigns an account's display name or email address.
 pub async fn assign(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);

@@ -1,4 +1,7 @@
 //! Room membership: subscribes and invites the members that an operation adds, and lists the rooms of a user.
+//!
+//! A *member* here is an account with the affiliation owner, admin or member. A member who is also *subscribed* (MUC/Sub) gets
+//! the room's messages without joining it.
 
 use std::collections::HashMap;
 
@@ -22,6 +25,10 @@ fn is_membership(affiliation: &str) -> bool {
 
 /// Checks a change, and adds its subscriptions. Returns the accounts that become members. Only accounts of the room's host are
 /// considered, because the caller may have no rights on other hosts.
+///
+/// `known` has the room's affiliations before the change. If `subscribe` is true, each member that the change names is
+/// subscribed, under its stored nickname or else its user name. If it is false, their subscriptions end. `None` leaves them as
+/// they are.
 pub(super) async fn prepare(
     context: &Context,
     room: &BareJid,
@@ -50,6 +57,7 @@ pub(super) async fn prepare(
         }
         let before = known.get(account.as_str());
         if subscribe == Some(true) {
+            // This fails unless the account exists. A user whom only the host's account source knows gets an account now.
             acting::any_account(context, jid).await?;
             let nick = before
                 .and_then(|before| before.nick.as_deref())
@@ -58,6 +66,7 @@ pub(super) async fn prepare(
                 .subscriptions
                 .push((jid.clone(), Some(nick.to_owned())));
         } else if subscribe == Some(false) && before.is_some_and(|one| one.subscription.is_some()) {
+            // An entry without a nickname ends the subscription.
             change.subscriptions.push((jid.clone(), None));
         }
         if before.is_none_or(|before| !is_membership(&before.affiliation)) {
@@ -94,7 +103,8 @@ pub(super) async fn invite(
     }
 }
 
-/// One page of a user's rooms on each requested host, in the order of their addresses.
+/// One page of a user's rooms on each requested host, in the order of their addresses. `page` supplies the prefix that a room's
+/// name must have.
 pub(super) async fn rooms_of(
     context: &Context,
     member: &str,
@@ -116,6 +126,8 @@ pub(super) async fn rooms_of(
             .unwrap_or_default();
         let mut has_more = true;
         while has_more && rooms.len() < limit {
+            // The query returns the user's rooms on all services, so those of this host are picked out below. `false` includes
+            // the rooms to which the user is not subscribed.
             let found = context
                 .storage()
                 .room_memberships(member.bare_str(), false, &after, ROOMS_PER_QUERY)

@@ -1,5 +1,9 @@
 //! Downsamples one cluster member's metric history to longer time steps, and combines the histories of several members. A step
 //! without data stays a gap.
+//!
+//! A *series* is one line of a chart. Its `across()` says how the values of several members are combined. With `Sum`, each
+//! member reports its share. With `Max` or `Min`, the extreme value counts. With `Cluster`, each member reports the value for
+//! the whole cluster, so the values must not be added, and the highest is taken.
 
 use std::collections::BTreeMap;
 
@@ -67,13 +71,15 @@ struct Step {
     cells: Vec<Option<(f64, f64)>>,
 }
 
-/// Reduces a member's rows to at most one per step. Peaks of ages and limits are kept; other values are averaged.
+/// Reduces a member's rows to at most one per step. A row that spans several steps counts in each for the time that it overlaps
+/// it. Series with `Max` or `Min`, such as ages and limits, keep their extreme value. Other values are averaged.
 pub fn downsample<'a>(
     rows: impl Iterator<Item = &'a Row>,
     series: &[&Series],
     period: Period,
 ) -> Vec<Row> {
-    // Over time, `Sum` and `Cluster` mean a weighted average (see `add`). Quantiles are averaged too.
+    // The rule for combining members is reused for combining times, where `add` takes `Sum` and `Cluster` to mean an average,
+    // weighted by duration. Quantiles have `Max` across members but are averaged over time, so they get `Sum` here.
     let over_time = |series: &&Series| match series.measure {
         Measure::Quantile(_) => Aggregation::Sum,
         _ => series.across(),
