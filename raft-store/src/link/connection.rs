@@ -1,7 +1,17 @@
 //! One connection to a peer: requests in both directions, and liveness checks.
 //!
-//! A *run* is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive.
-//! The *hello* is the first message on a connection, and identifies its sender.
+//! A peer has one connection for each *class* of traffic, so that the classes do not delay each other: Raft, calls for the
+//! store's users, snapshots, and the application's `Traffic`. Each connection has a writer (`write`), which sends the frames
+//! queued in `out`, and a reader (`read`), which also serves the peer's requests and sends the pings.
+//!
+//! Each frame has a channel number. `CONTROL`, `REQUEST` and `REPLY` are fixed, and a reply repeats the number of its request.
+//! The numbers from `FIRST_CHANNEL` on belong to *named channels*, which carry the application's frames in order and without
+//! replies. `Control::Open` assigns a number to a name. `Control::Credit` allows the other side to send more bytes on a channel,
+//! so that a slow reader blocks only its own channel. Received frames wait in the channel's *inbox*.
+//!
+//! A *run* is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive,
+//! and the channel frames of older runs are dropped. The *hello* is the first message on a connection, and identifies its sender.
+//! It is repeated when its contents change.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -138,6 +148,8 @@ impl Connection {
         }
     }
 
+    /// Assigns the next request number, and returns it with the receiver for the reply. Returns `None` while too many requests
+    /// are unanswered, which makes `ask` wait.
     fn reserve_call(&self) -> Option<Result<(u64, oneshot::Receiver<Reply>), NotSent>> {
         let mut calls = self.calls.lock();
         if calls.ended {
@@ -153,7 +165,8 @@ impl Connection {
         Some(Ok((number, receiver)))
     }
 
-    /// Queues a control frame without waiting for space. These are small, and limited by the frames that they answer.
+    /// Queues a control frame without waiting for space. That is safe, because control frames are small, and their number is
+    /// limited by the frames that they answer.
     pub(super) fn send_control(&self, control: &Control) {
         self.out.put(&control.frame());
     }
@@ -318,6 +331,8 @@ impl Reader<'_> {
         let tick = sleep(clock.wait(PING_INTERVAL));
         tokio::pin!(tick);
         loop {
+            // A batch is one frame, or several consecutive frames of the same named channel. While too many requests are being
+            // served, nothing is parsed or read, which slows the peer down.
             while self.has_room()
                 && let Some((channel, bytes)) = frame::peek_batch(&self.buffer, FRAME_BYTES)?
             {
@@ -370,7 +385,8 @@ impl Reader<'_> {
                 .inbox(channel)
                 .ok_or(CloseReason::ProtocolViolation)?,
         };
-        // Copy small batches: they may stay unread while other traffic fills buffer after buffer.
+        // A slice keeps the whole read buffer allocated, and may stay unread while other traffic fills buffer after buffer. Small
+        // batches are therefore copied. `put` returns false if it drops the frames because their run is over.
         let should_copy = bytes * MAX_RETAINED_RATIO < self.allocated_bytes;
         if !inbox.put(&frames, should_copy)? {
             self.context.events.dropped(frame::count(&frames));
@@ -429,6 +445,7 @@ impl Reader<'_> {
                 }
                 return Err(CloseReason::Closed);
             }
+            // Only these two classes carry named channels.
             Control::Open { .. } | Control::Credit { .. }
                 if !matches!(
                     connection.class,
@@ -453,6 +470,7 @@ impl Reader<'_> {
                     .handle_open(number, token, name, floor)?;
             }
             Control::Credit { number, bytes } => connection.channels.add_credit(number, bytes)?,
+            // A repeated hello may update what the peer reports, but must still come from the same run, for the same class.
             Control::Hello(class, hello) => {
                 let same = (class, hello.member, hello.nonce)
                     == (connection.class, connection.peer, connection.nonce);
@@ -504,7 +522,7 @@ async fn read(
     buffer: &mut BytesMut,
     allocated_bytes: &mut usize,
 ) -> io::Result<usize> {
-    // Small reads share a buffer.
+    // Small reads share one allocation. Its size is recorded, so that `deliver` can decide whether to copy frames out of it.
     if buffer.capacity() - buffer.len() < MIN_READ_BYTES {
         buffer.reserve(READ_BYTES);
         *allocated_bytes = buffer.capacity();

@@ -8,7 +8,8 @@
 //!   appends, pings do not keep followers from electing another leader. It resumes once a quorum answers the pings.
 //!
 //! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader.
-//! `promises` records what each peer has acknowledged. A peer that has lost such data is *barred*, and is sent nothing more.
+//! `promises` records the votes and entries that each peer has acknowledged. A peer that has lost such data is *barred*, and is
+//! sent nothing more. `peers.wait` converts a duration to the member's clock, which differs only in simulations.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -153,7 +154,8 @@ impl Client {
         reply.map_err(Failure::Link)
     }
 
-    /// Waits after a failed append, because openraft retries at once. The module's documentation gives the delay.
+    /// Waits after a failed append, because openraft retries at once: for `RETRY_INTERVAL`, and then until the peer is connected
+    /// or three quarters of the request's timeout have passed since it `began`.
     async fn back_off(&self, began: Instant, limit: Duration) {
         tokio::time::sleep(self.network.peers.wait(RETRY_INTERVAL)).await;
         tokio::select! {
@@ -187,6 +189,7 @@ impl Client {
             return Err(Failure::Unfit("no answer to an append"));
         };
         if with_entries {
+            // The peer's byte limit adapts to how long its appends take.
             peers.adjust_budget(self.to, started.elapsed());
         }
         let record_progress = |matched: Option<log::LogId>| {
@@ -207,6 +210,7 @@ impl Client {
                     AppendEntriesResponse::Success
                 })
             }
+            // The peer's log matches only up to `upto`, which must lie within this append.
             Appended::Some(upto) if previous <= upto && upto <= last => {
                 record_progress(upto);
                 Ok(AppendEntriesResponse::PartialSuccess(upto.map(from_log_id)))
@@ -220,6 +224,8 @@ impl Client {
             Appended::Higher(higher) if higher > vote => {
                 Ok(AppendEntriesResponse::HigherVote(exact_vote(higher)))
             }
+            // The first two replies contradict the request. `Superseded` means that a newer append from this member replaced this
+            // one in the peer's queue. None of them confirms anything.
             Appended::Some(_) | Appended::Higher(_) | Appended::Superseded => {
                 peers.start_retry_delay(self.to);
                 Err(Failure::Unfit("appended something else"))
@@ -280,6 +286,8 @@ impl RaftNetwork<Types> for Client {
         request: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RpcError> {
+        // Dropping this guard counts the request as finished, however it ends. The election task waits for all requests of a vote
+        // before it checks whether it has won.
         let _in_flight = self
             .network
             .peers

@@ -1,6 +1,19 @@
-//! The state of one external component: its current connections, and the stanzas queued for them. Stanzas are hashed into
-//! *shares*, each assigned to one connection (`balance.rs`). A *line* is the queue for one share and pair of domains. The
-//! *outbox* is the database table of messages that the component has not confirmed.
+//! The state of one external component: its current connections, and the stanzas queued for them.
+//!
+//! A component can have several connections, each with a *key* that is never reused. To spread the load, stanzas are hashed by
+//! their addresses into *shares*, and each share is owned by one connection at a time (`balance.rs`). If the option `instances`
+//! fixes the number of connections, there are as many shares, and a connection owns the one with its *number*. Otherwise the
+//! shares are divided among the open connections.
+//!
+//! A *line* is the queue for one share and one pair of domains. The answer to an IQ request must go to the connection that asked,
+//! so it gets a separate line if that connection does not own its share.
+//!
+//! A stanza that a connection has written stays *unconfirmed* until it is taken to have arrived, normally because the component
+//! has answered a later ping. If the connection breaks first, the stanza is put back into its line. Only one connection at a time
+//! can have unconfirmed stanzas from a line, which keeps them in order when a share moves to another connection.
+//!
+//! Messages that must reach the component are also stored in the *outbox*, a database table, until they are confirmed. They have
+//! an `outbox_seq`, and are accepted even if the component has been disconnected for long.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasher as _;
@@ -205,7 +218,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// If a stanza is a request, remembers that its answer is for this connection. No other connection knows the request's id.
+    /// If a stanza from the component is an IQ request, remembers that its answer is for this connection. No other connection
+    /// knows the request's id.
     pub fn note_request(&self, connection: &Connection, stanza: &Stanza) {
         if stanza.kind() != Kind::Iq || !matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)) {
             return;
@@ -230,8 +244,8 @@ impl Gateway {
         }
     }
 
-    /// Registers a connection. If all configured `instances` are connected, it replaces one, which is closed with `replaced`.
-    /// `is_local` is false if another member has the socket and forwards the stream.
+    /// Registers a connection. If all configured `instances` are connected, it replaces the one that has been silent longest,
+    /// which is closed with `replaced`. `is_local` is false if another member has the socket and forwards the stream.
     pub fn add_connection(
         &self,
         component: &ExternalComponent,
@@ -284,6 +298,7 @@ impl Gateway {
         unconfirmed: impl DoubleEndedIterator<Item = Written>,
     ) {
         let mut inner = self.inner.lock();
+        // Each stanza goes to the front of its line, so the newest is put back first.
         for Written { line, queued } in unconfirmed.rev() {
             line.queue.put_back(std::iter::once(queued));
             line.release(1);
@@ -292,10 +307,12 @@ impl Gateway {
         inner
             .connections
             .retain(|other| other.key() != connection.key());
+        // After the last connection has ended, the next one may come from a program that does not answer pings.
         inner.answers_pings &= !inner.connections.is_empty();
         inner
             .requests
             .retain(|(_, requester)| *requester != connection.key());
+        // A connection that was replaced has already been removed from the list.
         if inner.connections.len() < before {
             inner.disconnected_at = Instant::now();
         }
@@ -361,7 +378,7 @@ impl Gateway {
         inner.lines.is_empty() && inner.connections.is_empty()
     }
 
-    /// Records that the component answers pings. Until it disconnects, a connection that does not answer counts as hung.
+    /// Records that the component answers pings. As long as it has any connection, one that does not answer then counts as hung.
     pub fn note_pong(&self) {
         self.inner.lock().answers_pings = true;
     }
@@ -378,7 +395,8 @@ impl Gateway {
 }
 
 impl Line {
-    /// Whether a stanza read from the outbox belongs here.
+    /// Whether a stanza read from the outbox belongs to this line's share. The outbox is read by pair of domains, so it also
+    /// returns the messages of other shares.
     pub fn has(&self, component: &ExternalComponent, queued: &QueuedStanza) -> bool {
         let stanza = &queued.outbound.stanza;
         let addresses = stanza.from().zip(stanza.to());
@@ -416,18 +434,20 @@ impl Inner {
             .collect()
     }
 
+    /// For each share, the key of the connection that owns it, if any.
     fn owners(&mut self, component: &ExternalComponent) -> &[Option<u64>] {
         let candidates = self.candidates();
         self.assignment.owners(component, &candidates)
     }
 
-    /// If a stanza answers a request, the connection that asked.
+    /// If a stanza answers a request, forgets that request and returns the connection that asked.
     fn requester(&mut self, stanza: &Stanza) -> Option<u64> {
         if stanza.kind() != Kind::Iq
             || !matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error))
         {
             return None;
         }
+        // An answer has the addresses of its request swapped, so this gives the same hash as in `note_request`.
         let request = (stanza.to(), stanza.from(), stanza.id());
         let request = self.lines.hasher().hash_one(request);
         let at = self.requests.iter().position(|(one, _)| *one == request)?;

@@ -4,8 +4,14 @@
 //! the protocol. Each available session of a subscriber reports to the room (`sessions.rs`), which sends it events from then on
 //! (`followers.rs`). Nothing is stored per message and subscriber: missed messages come from the room's archive (`replay.rs`).
 //!
-//! A subscription's *nodes* are the kinds of event that it gets, such as messages or subject changes. `rows` are the new
-//! affiliation rows that a change will store.
+//! A subscription's *nodes* are the kinds of event that it gets, such as messages or subject changes. A *follower* is a
+//! subscriber's session that gets these events. A subscription reserves its nickname, and nicknames are compared by their *key*,
+//! a normalised form.
+//!
+//! A change to a room is first stored and then applied in memory. The methods of `Affiliations` here therefore change nothing,
+//! but only build `rows`, the new affiliation rows that the change will store. An account can have a row without an affiliation,
+//! only for its subscription or nickname. The affiliation of its domain then applies to it. `check_affiliation` says whether an
+//! affiliation allows joining the room.
 
 pub(crate) mod followers;
 mod replay;
@@ -61,13 +67,15 @@ pub(crate) fn report_to<'a>(jids: impl Iterator<Item = &'a String>) -> Option<Ef
 }
 
 impl Affiliations {
-    /// An account's row with a subscription, which reserves its nickname.
+    /// An account's row with a subscription, which reserves its nickname. Fails if the nickname is invalid, or if another account
+    /// has reserved it.
     fn subscribed(
         &self,
         account: &BareJid,
         nick: &str,
         nodes: Nodes,
     ) -> Result<RoomAffiliation, StanzaError> {
+        // A nickname must be a valid resource, so it is validated and normalised as part of a full JID.
         let address = account.with_resource(nick).ok();
         let nick = address.as_ref().map_or("", |address| address.resource());
         let Some(key) = nick::key(nick) else {
@@ -91,7 +99,8 @@ impl Affiliations {
         Ok(entry.stored(account.as_str()))
     }
 
-    /// An account's row without a subscription. A member keeps its nickname.
+    /// An account's row without a subscription. The nickname stays reserved only if the account has an affiliation or a pending
+    /// registration.
     fn unsubscribed(&self, jid: &str) -> RoomAffiliation {
         let mut entry = self.get(jid).cloned().unwrap_or_default();
         entry.subscription = None;
@@ -101,12 +110,13 @@ impl Affiliations {
         entry.stored(jid)
     }
 
-    /// Adds rows to a change that end the subscriptions and reservations of unaffiliated users who could not join after it.
+    /// Ends the subscriptions and nickname reservations of accounts without an affiliation that could not join after a change,
+    /// for example because the room becomes members-only. Adds their rows to the change, unless it already has one for them.
     pub(crate) fn end_lapsed(&self, config: &RoomConfig, rows: &mut Vec<RoomAffiliation>) {
         let changed: HashMap<&str, &RoomAffiliation> =
             rows.iter().map(|row| (row.jid.as_str(), row)).collect();
         let has_lapsed = |jid: &&String| {
-            // The user has no affiliation of her own, so that of her domain after the change decides.
+            // The account has no affiliation of its own, so that of its domain after the change decides.
             let domain = jid.rsplit('@').next().unwrap_or_default();
             let affiliation = changed
                 .get(domain)
@@ -197,7 +207,8 @@ impl Room {
         self.affiliations.get(account)?.subscription
     }
 
-    /// Like [`Room::subscription`], but only if the account could join. An import can leave subscriptions of others.
+    /// Like [`Room::subscription`], but only if the account could join. An import can store subscriptions of accounts that
+    /// cannot.
     fn active_subscription(&self, account: &BareJid) -> Option<RoomSubscription> {
         let subscription = self.subscription(account.as_str());
         subscription
@@ -216,7 +227,8 @@ impl Room {
             || self.active_subscription(&input.from.bare).is_some()
     }
 
-    /// Like [`Room::speaker`], but a subscriber counts as an occupant without clients.
+    /// The occupant who sent a request, as with [`Room::speaker`]. A subscriber that has not joined counts as an occupant without
+    /// clients.
     pub(crate) fn participant(&self, input: &Incoming) -> Result<Cow<'_, Occupant>, StanzaError> {
         let occupant = self.speaker(input).map(Cow::Borrowed);
         occupant.or_else(|error| {
@@ -226,11 +238,14 @@ impl Room {
         })
     }
 
+    /// Builds a temporary occupant for a subscriber, so that the rules for occupants can be applied to it. It is never announced
+    /// with presence, so its steps (the numbers of its presence broadcasts) are 0.
     fn as_occupant(&self, account: &BareJid) -> Option<Occupant> {
         self.active_subscription(account)?;
         let nick = self.affiliations.get(account.as_str())?.nick.as_deref()?;
         let affiliation = self.affiliations.of(account);
-        // A moderator may have muted another client of the account.
+        // If a client of the account has joined, a moderator may have changed its role, for example to mute it. That role applies
+        // here too. `notable` includes all occupants whose role does not follow from their affiliation.
         let joined = self.occupants.notable().find(|one| one.account == *account);
         Some(Occupant {
             jid: self.jid.with_resource(nick).ok()?,
@@ -246,7 +261,8 @@ impl Room {
         })
     }
 
-    /// The row that ends the subscription of the user with this nickname, if there is one and the requester may kick that user.
+    /// The row that ends the subscription of the user whose nickname has this `key`, if there is one and the requester may kick
+    /// that user.
     pub(crate) fn kicked_subscriber(&self, requester: Rank, key: &str) -> Option<RoomAffiliation> {
         let joined = self.occupants.get(key).map(|one| one.account.clone());
         let account = joined.or_else(|| BareJid::parse(self.affiliations.holder(key)?).ok())?;
@@ -260,10 +276,12 @@ impl Room {
         if !self.limits.subscriptions {
             return effects;
         }
+        // The change may take rights away, so the followers' rights are checked again before the next event.
         self.followers_checked = false;
         for row in &ranks.affiliations {
             let old = self.affiliations.get(&row.jid).cloned().unwrap_or_default();
             let new = Entry::from(row);
+            // The room of a shared group has its own address as an owner. That is not a user, and is not announced.
             if old.affiliation != new.affiliation && row.jid != self.jid.as_str() {
                 let message = self.affiliation_message(&row.jid, new.affiliation);
                 let event = sub::wrap(&self.jid, Node::Affiliations, &random_id(), &message);

@@ -1,7 +1,14 @@
 //! Routes an authenticated client to its account's *home*, the cluster member that serves the account's slot. If that is another
 //! member, the stream is forwarded over a *wire*, a byte stream between members.
 //!
-//! When the slot moves, the old home returns the stream to the member that has the socket, which forwards it to the new home.
+//! The client's socket always stays on the member that accepted it, which *relays* its bytes to and from the home. The wire
+//! starts with the stream's state, from which the home rebuilds the authenticated stream. It also has the *revision* of the table
+//! that assigns slots to members (the *view*). The receiver waits until it has seen that revision, so that it does not route by
+//! an older table.
+//!
+//! When the slot moves, the old home *gives the stream back* to the member that has the socket, which forwards it to the new
+//! home. That keeps a stream from passing through a chain of members. A stream can be given back only if it arrived on a
+//! `CLIENT_SINCE` wire. If it arrived on a `CLIENT` wire, the old home relays it to the new one instead.
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -106,7 +113,8 @@ impl Member {
                 returned = eider_cluster::relay(&mut client, home) => returned,
                 () = stop.cancelled() => None,
             };
-            // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state.
+            // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state. Without
+            // that, the relay has ended for good, for example because the home has failed.
             let returned = returned.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
             let Some((revision, state)) = returned else {
                 return self.pace_disconnect().await;
@@ -183,10 +191,12 @@ impl Member {
         }
         let home_ready = timeout_at(authenticated.deadline.into(), self.wait_for_home(slot));
         let can_give_back = authenticated.transport.can_give_back();
+        // During a shutdown, routing goes on only for a stream whose session is moving and which can be given back.
         let stop = self.stop_for(can_give_back && authenticated.moved_session.is_some());
         let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(home_ready).await else {
             return ClientHandling::Disconnect;
         };
+        // Without a link, this member is the home.
         let Some(link) = link else {
             let serve =
                 |core: crate::server::core::Core| Box::pin(bind::serve(core.parts, authenticated));
@@ -204,7 +214,8 @@ impl Member {
             return ClientHandling::Session(Box::pin(giving_back.map(drop)));
         }
         let purpose = requests::purpose(CLIENT_SINCE, &payload);
-        // If the socket is on a third member, bytes must count as delivered only once that member has confirmed them.
+        // This member may itself get the stream over a wire that cannot be given back. Written bytes must then count as delivered
+        // only once the member with the socket has confirmed them. For a local socket, the call does nothing.
         client.confirm_writes(true);
         ClientHandling::Relay(client, link.open(purpose))
     }
@@ -268,7 +279,9 @@ impl Member {
     }
 }
 
-/// Returns a stream to the member that has the socket: first the client's state, then the input that was forwarded meanwhile.
+/// Returns a stream to the member that has the socket. After the signal `give_back`, that member treats what is written as the
+/// stream's state, not as output for the client, and closes its direction of the wire. The client's input that it has forwarded
+/// until then is unhandled, so it is read to the end and appended to the state, for the next home.
 async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
     client.give_back();
     client.write_all(&state).await?;

@@ -1,7 +1,15 @@
-//! Sleeping phones, each with a desktop on the same account, in a noisy room on a component.
+//! The part of the message loss test that checks sleeping phones. A phone *sleeps* by dropping its connection, and later resumes
+//! its session. It reads no archive, so the resumed session must deliver every message that the server accepted meanwhile. If the
+//! resumption is refused, only messages after the new login are checked.
 //!
-//! The desktop sends messages, receives them and talks in a local room. A phone reads no archive while its session resumes, so it
-//! must get all of that from its session. If the resumption is refused, only messages after the new login are checked.
+//! *Talkers* produce these messages. Each phone has a desktop on the same account, which writes to a common contact and to a
+//! local room. The contact writes to the desktops and the accounts of all phones but the first. A phone gets the desktop's chat
+//! messages as carbon copies.
+//!
+//! Two of the phones are also in the *noisy room*, which is played by a component (`noisy_room.rs`). Its messages are not stored
+//! and cause no push notification of their own. They fill the queue of a sleeping session, and the server must wake the phone
+//! before that overflows. The same component is the phones' app server for push. It calls `Phone::expect` for its messages, and
+//! updates `noise_bytes` and `is_woken`.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -39,7 +47,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// After the last fault, the phones have this long to complete the sleeps that the test needs.
 const END_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The phones' accounts, and that of their contact.
+/// The number of accounts that this part needs: one for each phone, and one for their contact.
 pub fn accounts(options: &Options) -> u32 {
     if options.phones { PHONES + 1 } else { 0 }
 }
@@ -49,6 +57,7 @@ pub fn accounts(options: &Options) -> u32 {
 pub struct Session {
     /// When it had enabled everything and joined its rooms.
     ready_at: Option<Instant>,
+    /// The bodies of the messages that the phone must get, and that have not been checked yet.
     expected: BTreeSet<String>,
     received: BTreeSet<String>,
     /// The bytes from the noisy room that the server has accepted during this sleep.
@@ -65,7 +74,8 @@ pub struct Phone {
     pub jid: String,
     /// Its current session.
     pub session: Mutex<Session>,
-    /// Whether it has slept in the way that its index stands for, so that its case was exercised.
+    /// Whether its case has been exercised: the first phone was woken and resumed, the second slept until its queue overflowed,
+    /// and the third resumed.
     has_completed_sleep: AtomicBool,
 }
 
@@ -80,7 +90,7 @@ struct Report {
 }
 
 impl Phone {
-    /// Records a message that was sent at `sent_at`, and that the server has accepted.
+    /// Records that the phone must get a message that the server has accepted, unless it was sent before the session was ready.
     pub fn expect(&self, body: String, sent_at: Instant) {
         let mut session = self.session.lock();
         if session.ready_at.is_some_and(|ready_at| ready_at < sent_at) {
@@ -105,6 +115,7 @@ impl Phone {
         stop: Arc<AtomicBool>,
     ) -> Report {
         let mut report = Report::default();
+        // The stream management state of the previous connection, with which the next one tries to resume.
         let mut old_sm: Option<Management> = None;
         let login_options = login_options("phone", true);
         loop {
@@ -199,6 +210,7 @@ impl Phone {
         true
     }
 
+    /// Stays disconnected until this phone's condition for reconnecting holds, or the test ends.
     async fn sleep(&self, stop: &AtomicBool) {
         let began = Instant::now();
         self.session.lock().noise_bytes = 0;

@@ -104,6 +104,8 @@ async fn the_owners_of_a_domain_get_nothing_from_each_other() -> Result<()> {
     ] {
         eider(&server, words).await?;
     }
+    // The first owner of shop.test has a console session and an unused login link. The host is then erased and added again, as
+    // for a new owner, which ends both. A new link works.
     let cookie = server.console_cookie("--host shop.test").await?;
     let link = server.console_link("--host shop.test").await?;
     eider(&server, "host remove shop.test --erase").await?;
@@ -118,6 +120,7 @@ async fn the_owners_of_a_domain_get_nothing_from_each_other() -> Result<()> {
     )?;
     server.console_cookie("--host shop.test").await?;
     let token = server.token("app --scope all --host shop.test").await?;
+    // The new owner sees only the audit entries since the erasure. The operator still sees the older ones, which mention anna.
     let log = server
         .api(&token, "audit-list?host=shop.test", Value::Null)
         .await?;
@@ -130,11 +133,13 @@ async fn the_owners_of_a_domain_get_nothing_from_each_other() -> Result<()> {
             .await?
             .contains("anna")
     );
+    // A new anna@shop.test must not administer other.test, so the erasure has removed her from its administrators.
     let other = eider(&server, "host show other.test").await?;
     ensure!(
         other.contains("bert@") && !other.contains("anna@"),
         "{other}"
     );
+    // The new owner does not inherit the held name of the erased account either.
     let anna = json!({ "account": "anna@shop.test" });
     expect(
         &server.api(&token, "user-release", anna).await?,
@@ -150,11 +155,14 @@ async fn each_host_has_its_own_names_and_its_own_limit() -> Result<()> {
         ("token", "--scope all"),
         ("hook", "--events report --jid bot@one.example"),
     ] {
+        // The name `ci` can be used once for each host, and once for the whole server.
         for host in [" --host one.example", " --host two.example", ""] {
             let add = format!("{kind} add ci {options}{host}");
             eider(&server, &add).await?;
             ensure!(eider(&server, &add).await.is_err(), "{add} works twice");
         }
+        // The plain name belongs to the one for the whole server, which the first `remove` deletes. After that, the name is
+        // ambiguous unless `--host` or the form `NAME@HOST` selects a host.
         let (list, remove) = (format!("{kind} list"), format!("{kind} remove ci"));
         ensure!(listed(&server, &list)? == "ci ci@one.example ci@two.example");
         eider(&server, &remove).await?;
@@ -165,7 +173,7 @@ async fn each_host_has_its_own_names_and_its_own_limit() -> Result<()> {
         eider(&server, &format!("{remove}@one.example")).await?;
         ensure!(listed(&server, &list)?.is_empty());
     }
-    // Fill the limit of 1,000 tokens for one.example.
+    // Fill the limit of 1,000 tokens for one.example. The columns are id, name, scopes, hosts, creator, creation and expiry.
     Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
          INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0 FROM n",

@@ -1,8 +1,13 @@
 //! `eider import` removes, merges and invents nothing on a guess: partial files, several paths, and foreign tables.
 //!
-//! A later import removes a record only if the input evidently has all data of that kind, or with `--complete`. `import` writes
-//! its content to a file, and a second path can be among its flags. `counts` returns `[imported, unchanged, skipped]`. `document`
-//! wraps users in an XEP-0227 file, and `OLD_KEYS` are SCRAM-SHA-1 keys of the password `pencil`.
+//! A later import removes a record only with `--complete`, or if a path *covers* its kind, that is, evidently has all data of
+//! that kind. A path covers a kind on a host if it has a record of that kind there, but only for the accounts that are in the
+//! same path. In XEP-0227, a `user` without `STATUS` may be an excerpt. For such a user, only the roster, the block list and the
+//! offline messages are covered, and each only if its element is present.
+//!
+//! `Server::plan` prepares a server without starting it. `import` writes its content to a file, and a second path can be among
+//! its flags. `counts` returns the numbers of imported, unchanged and skipped records. `document` wraps users in an XEP-0227
+//! file, and `OLD_KEYS` are SCRAM-SHA-1 keys of the password `pencil`.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
@@ -18,7 +23,9 @@ const OFFLINE: &str = "<offline-messages><message xmlns='jabber:client' from='zo
     <stanza-id xmlns='urn:xmpp:sid:0' by='anna@localhost' id='m1'/></message></offline-messages>";
 /// Marks a `user` as part of Eider's own export.
 const STATUS: &str = "<account xmlns='urn:eider:export:0'/>";
+/// An account as ejabberd's `export2sql` writes it from Mnesia.
 const MNESIA: &str = "--\n-- Mnesia table: passwd\n--\nINSERT INTO users(username, password) VALUES ('anna', 'pencil');\n";
+/// A PostgreSQL dump of ejabberd's archive with one message, and without accounts.
 const ARCHIVE: &str = "-- PostgreSQL database dump\nCOPY public.archive (username, timestamp, peer, xml) FROM stdin;\n\
     anna\t1709632800000000\tzoe@example.net\t<message from='zoe@example.net' type='chat'><body>hi</body></message>\n\\.\n\
     -- PostgreSQL database dump complete\n";
@@ -68,6 +75,8 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
         &document(&[user("anna", &whole), bert.clone()]),
         &[],
     )?;
+    // The excerpt has a roster, so the missing contact is removed. The blocked address and the offline message stay, and are the
+    // two records in the warning.
     let excerpt = format!("<user name='anna'>{}</user>", roster(119));
     let report = removes(
         &server,
@@ -81,7 +90,8 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
     );
 
     server.run()?;
-    // Another path's block lists say nothing about Anna's, but those of her own path do.
+    // Anna now has `STATUS` but no block list. Bert's block list covers hers only if both are in the same path, so the first of
+    // these imports removes nothing, and the second her blocked address. Her offline message goes only with `--complete`.
     let (anna, other) = (
         user("anna", STATUS),
         second_path(&server, &document(std::slice::from_ref(&bert)))?,
@@ -121,6 +131,7 @@ fn a_password_does_not_make_a_file_complete() -> Result<()> {
     };
     let whole = part("urn:a") + &part("urn:b") + BLOCKED;
     import(&server, &document(&[user("anna", &whole)]), &[])?;
+    // Anna has her password but no `STATUS`, so her data may be an excerpt, and nothing is removed without `--complete`.
     let partial = document(&[user("anna", &part("urn:a")), user("bert", BLOCKED)]);
     removes(&server, &partial, &[], &[])?;
     let absent = [
@@ -141,6 +152,7 @@ fn an_account_is_enabled_only_by_data_that_could_disable_it() -> Result<()> {
             "{MNESIA}INSERT INTO private_storage(username, namespace, data) VALUES ('anna', '{namespace}', '<a><b/></a>');\n"
         )
     };
+    // ejabberd records a ban in the table `private_storage`. Only a dump with rows of that table shows that the ban is gone.
     import(&server, &private("jabber:ejabberd:banned"), &HOST)?;
     removes(&server, MNESIA, &HOST, &[])?;
     removes(&server, &document(&[user("anna", "")]), &[], &[])?;
@@ -180,6 +192,8 @@ fn an_emptied_store_of_prosody_removes_its_last_record() -> Result<()> {
     }
     let (empty, root) = (document(&[]), root.display().to_string());
     import(&server, &empty, &[root.as_str()])?;
+    // A missing directory may just not have been copied. An empty one shows that no account has a block list, because Prosody
+    // deletes empty files.
     std::fs::remove_dir_all(host.join("blocklist"))?;
     removes(&server, &empty, &[root.as_str()], &[])?;
     std::fs::create_dir(host.join("blocklist"))?;
@@ -203,15 +217,18 @@ fn several_paths_are_one_server_unless_they_disagree() -> Result<()> {
         )
     };
     let with_keys = document(&[format!("<user name='anna'>{OLD_KEYS}</user>")]);
+    // The two paths have different credentials for anna, so they may mean different people, and both records are skipped.
     for namesake in [MNESIA.replace("pencil", "another"), with_keys] {
         let report = both(MNESIA, &namesake)?;
         ensure!(report.counts("account") == [0, 0, 2], "{report:?}");
     }
+    // An account's history and its password may come from different paths.
     let report = both(ARCHIVE, MNESIA)?;
     ensure!(
         report.code == Some(0) && report.counts("archived") == [1, 0, 0],
         "{report:?}"
     );
+    // If two paths differ in another record, one version is imported and the other is skipped.
     let contacts = document(&[user("anna", &roster(1))]);
     let report = both(&contacts, &contacts.replace("<item ", "<item name='Zoe' "))?;
     ensure!(report.counts("contact") == [1, 0, 1], "{report:?}");
@@ -246,6 +263,7 @@ fn foreign_data_is_refused_with_its_cause() -> Result<()> {
         (defined.repeat(2), "another database"),
         (format!("{MNESIA}{ARCHIVE}"), "Do not join"),
         ("{tables,[{passwd,[]}]}.\n".to_owned(), "export2sql"),
+        // A tar archive has the magic `ustar` at offset 257.
         (format!("prosody/{}ustar\0", "\0".repeat(249)), "tar -xf"),
         ("<Openfire/>".to_owned(), "Openfire's export plugin"),
     ] {
@@ -256,6 +274,7 @@ fn foreign_data_is_refused_with_its_cause() -> Result<()> {
         );
     }
     ensure!(!database(&server).exists());
+    // A bcrypt hash is skipped. If it were imported as a password, anyone who has the hash could log in.
     let hashed = users.replace("pencil", &format!("$2y$10${}", "a".repeat(53)));
     ensure!(import(&server, &hashed, &HOST)?.counts("account") == [0, 0, 1]);
     Ok(())
@@ -289,8 +308,10 @@ async fn keys_that_a_login_has_added_are_no_password_change() -> Result<()> {
     )?;
     server.run()?;
     Client::log_in(Transport::Direct, &server, ("anna", "pencil"), "desk").await?;
+    // The login has added keys for the other SCRAM hashes. The import still counts the password as its own, and replaces it.
     import(&server, &MNESIA.replace("pencil", "crayon"), &HOST)?;
     Client::log_in(Transport::Direct, &server, ("anna", "crayon"), "desk").await?;
+    // A password that was really changed on Eider is kept, so the next import skips the account.
     run(&server, "user passwd anna@localhost", "chosen on Eider\n").await?;
     ensure!(import(&server, MNESIA, &HOST)?.counts("account") == [0, 0, 1]);
     Ok(())

@@ -5,7 +5,13 @@
 //!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
 //! `members` members, once per seed. `trace.violated` fails the test. `wait_for_members(label, voters, members)` waits
-//! for that number of voters among exactly those members. The flag of `kill` adds a power cut.
+//! for that number of voters among exactly those members, and `wait_for_voters` until exactly the given members vote.
+//! `wait_for_convergence` waits until the given members have applied all entries. The flag of `kill` adds a power cut, and `wipe`
+//! replaces a member with one that has an empty disk and a new id.
+//!
+//! A change of voters takes two log entries. The first starts a *joint* configuration of the old and the new voters, and the last
+//! ends it. `voters_now` therefore returns a list of sets: normally one, which `remove(0)` takes, and two during a change.
+//! `next_step_starts_with` checks the text in which the leader's status describes its next change of the membership.
 
 use std::time::Duration;
 
@@ -112,6 +118,7 @@ mod run {
         world.kill(lost, false).await;
         let kill_moment = world.random_below(3);
         if kill_moment == 2 {
+            // The followers' replies now reach the leader late, which lengthens the time between the change's two entries.
             world.delay_traffic_to(leader, 250);
         }
         let change_began =
@@ -210,6 +217,7 @@ mod run {
             let deadline = Instant::now() + TIMEOUT;
             let process = world.active_process(leader).expect("it leads");
             let removing = async move { store.remove(old_id, deadline).await };
+            // The process's `gate` makes the call a task of the simulated leader, which is paused or killed with it.
             let result = raft_store::tasks::Tasks::gated(process.gate)
                 .spawn(removing)
                 .await;
@@ -244,6 +252,7 @@ mod run {
             let status = world
                 .leader_and_store()
                 .and_then(|(_, store)| store.status().ok());
+            // Seven members are alive, and two dead ones may be kept.
             status.is_some_and(|status| status.members.len() <= 9 && status.removed >= 1)
         };
         world

@@ -2,6 +2,17 @@
 //!
 //! Both operations run other operations with the caller's rights, so each change is authorized, forwarded and audited as usual. An
 //! import makes only the changes that are still missing, and can therefore be repeated after an interruption.
+//!
+//! An import reads the file, which is called the *list*, and `Plan::new` turns it into requests and a description of their
+//! result. A dry run returns only that description. By default, an import only adds accounts, names and group members.
+//!
+//! With `match_groups`, it also makes the existing groups match the list, for example a school's classes in a new year. It then
+//! renames groups, removes members, and disables *leavers*: enabled accounts that the list lacks or marks as disabled. Only
+//! confirmed changes are made. The plan *proposes* some of them, which `confirm_proposed` confirms together. The others must be
+//! confirmed by name, because a list need not cover the whole host. An *absent* group is one of which no member has a row.
+//!
+//! A row without a user name is matched to an account by the person's name, so it could match a *namesake*, another person with
+//! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set.
 
 mod accounts;
 mod matching;
@@ -150,14 +161,15 @@ struct Group {
 }
 
 impl Group {
-    /// The name that it gives up.
+    /// Its name before the import, if the import renames it.
     fn former_name(&self) -> Option<&String> {
         self.stored_name.as_ref().filter(|name| **name != self.name)
     }
 }
 
 async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Failure> {
-    // This only checks the caller's rights. `group-show` would read all people of the host once per group.
+    // This request is never sent. Building it checks that the caller may list groups. They are then read from the database
+    // directly, because the operation `group-show` would read all people of the host once per group.
     let list = GroupList {
         host: Some(host.to_owned()),
         after: None,
@@ -185,12 +197,12 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
 }
 
 impl UserImport {
-    /// Makes it import this file instead of `text`.
+    /// Sets the file to import, as an alternative to `text`.
     pub fn set_file(&mut self, bytes: &[u8]) {
         self.file_base64 = Some(BASE64_STANDARD.encode(bytes));
     }
 
-    /// The list as CSV text, or the question that must be answered first. This can take a second.
+    /// Returns the list as CSV text, or a question if the file's encoding or sheet is ambiguous. This can take a second.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -230,7 +242,7 @@ impl UserImport {
         spreadsheet::read(&text, &self.host, &options)
     }
 
-    /// Whether it confirms single groups or leavers.
+    /// Whether the request confirms any groups or leavers by name.
     fn names_changes(&self) -> bool {
         !self.confirm_groups.is_empty() || !self.confirm_leavers.is_empty()
     }
@@ -280,7 +292,7 @@ impl Operation for UserImport {
                 .await
                 .map_err(|failure| failure.hint(hint))?;
             let (what, silent) = ("changes".to_owned(), Vec::new());
-            // The caller may be slow or gone.
+            // The caller may be slow or gone, so the report is dropped if it cannot be sent at once.
             let _ = context
                 .replies
                 .try_send(Reply::Progress { what, done, silent });

@@ -1,4 +1,8 @@
-//! Hosts with their options, and their certificates.
+//! The console's pages for hosts, their options and their certificates.
+//!
+//! A `Visit` is one request to the console. `visit.call` runs an administrative operation with the caller's rights.
+//! `visit.action` builds a button that opens an operation's form with some arguments fixed, or returns `None` if the caller may
+//! not run it.
 
 use eider_admin::hosts::{HostDetails, HostInfo, HostSource, HostState, is_open_to_host_admins};
 use eider_admin::operations::Limit;
@@ -32,6 +36,8 @@ fn source(info: &HostInfo) -> Cell {
     })
 }
 
+/// The buttons for a host. A host from the configuration file has none. Removing a host keeps its data, so a removed host can be
+/// served again or erased.
 fn actions(visit: &Visit, info: &HostInfo) -> Vec<Option<Action>> {
     let (host, back) = (("host", info.host.as_str()), ("back", "/console/hosts"));
     match (&info.source, &info.state) {
@@ -55,6 +61,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let summary = "The domains that this server serves. Hosts from the configuration file can only be changed there.";
     let page = Page::new("Hosts", summary)
         .action(visit.task("Add host", "add-host", &[]).map(Action::primary));
+    // A caller who may not list all hosts gets only the names of the hosts that it has rights for.
     if !visit.may(HostList::NAME) {
         let rows = visit.hosts().into_iter().map(|host| [name(&host)]);
         return Ok(page.section(Section::new("", Table::new(&["Host"], rows, ""))));
@@ -110,12 +117,16 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     Ok(page)
 }
 
-/// The options, with the changed ones first.
+/// The table of a host's options, in which those that differ from their default (`changed`) come first. Only the options of a
+/// host that is stored in the database can be changed here.
 fn options(visit: &Visit, host: &HostDetails) -> Table {
     let is_stored = matches!(host.info.source, HostSource::Database);
+    // With `keep_together`, a cluster serves all of a host's domains on one member. It can be chosen only for a new host, and
+    // then also fixes `rooms.label` and `pubsub.label`, from which the domains of the host's services are formed.
     let is_together = host.changed.iter().any(|key| key == KEEP_TOGETHER);
     let may_change = |key: &str| {
         let is_fixed = key == KEEP_TOGETHER || (is_together && key.ends_with(".label"));
+        // The administrator of a single host may change only some options.
         !is_fixed && (visit.caller.hosts == Limit::All || is_open_to_host_admins(key))
     };
     let mut options = Vec::from_iter(host.options.iter().filter(|(key, _)| *key != "name"));
@@ -156,6 +167,7 @@ pub async fn certificates(visit: Visit) -> Result<Page, Failure> {
             other => other.unwrap_or_default(),
         };
         let renew = visit.action("Renew", CertificateRenew::NAME, &[("host", &one.host)]);
+        // `next_try` is set if an order for an ACME certificate will be retried, even while another certificate is presented.
         let can_renew = source == "ACME" || one.next_try.is_some();
         [
             text(&one.name),

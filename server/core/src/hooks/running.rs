@@ -1,6 +1,10 @@
 //! One hook on this member: its definition, its tasks, and the record of its calls.
 //!
-//! A hook is either *configured* in the configuration file, or *added* at run time and stored in the database.
+//! A hook is a program outside the server, its *target*, that is notified of events or, as a *filter*, asked to allow actions. It
+//! is either *configured* in the configuration file, or *added* at run time and stored in the database.
+//!
+//! A hook has up to two queues, each with its own send loop. Events about stored changes wait in the database, and in a cluster
+//! only the keeper sends them. All other events wait in the memory of the member on which they happened.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -35,7 +39,7 @@ pub struct Definition {
     pub limits: Option<HookApi>,
     /// The name of whoever added it, if that is known.
     pub created_by: Option<String>,
-    /// Set while its creator has no right to it. Its events then wait, and its target is not called.
+    /// Set while its creator lacks the right to add it. Its events then wait, and its target is not called.
     pub paused: Option<GrantProblem>,
 }
 
@@ -54,7 +58,8 @@ impl Definition {
             // A name that was already taken is stored as `NAME@HOST`, or as `NAME@` for the whole server.
             let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
             if config.hooks.iter().any(|other| other.name == name) {
-                // Metrics and the log need unique names.
+                // A configured hook has this name too, but metrics and the log need unique names. A host's hook therefore becomes
+                // `NAME@HOST`. A hook for the whole server has no host, so the `?` leaves it out.
                 hook.name = format!("{name}@{}", added.hosts.first()?);
             }
             let host = added.hosts.first().map(String::as_str);
@@ -71,6 +76,7 @@ impl Definition {
 
     /// The host for which it was added. Configured hooks belong to the operator, whichever hosts they name.
     pub fn tenant(&self) -> Option<&str> {
+        // Only added hooks have `limits`.
         self.limits.as_ref()?;
         self.hook.hosts.first().map(String::as_str)
     }
@@ -124,7 +130,7 @@ pub struct Running {
     calls: Semaphore,
     /// Whether the last call failed.
     pub(super) is_failing: AtomicBool,
-    /// The time and cause of the last failure.
+    /// The time of the last failure, in microseconds since 1970, and its cause.
     last_error: Mutex<Option<(i64, String)>>,
 }
 
