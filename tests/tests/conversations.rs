@@ -1,4 +1,14 @@
-//! The conversation list (XEP-0430) equals one that is computed from the whole archives, after any sequence of messages.
+//! Checks the conversation list (XEP-0430) against one that is computed from the whole archives, after random sequences of
+//! messages.
+//!
+//! The server updates its list incrementally, from a cache. This test reads the archives like a client, and derives the same list
+//! in the simplest way, in `expected`. All lists are Anna's. She has two one-to-one chats and one room, and `is_own` means that
+//! she sent a message.
+//!
+//! Only *texts*, which are ordinary messages, count as the latest or as unread messages. The test recognises them by their ids,
+//! which begin with `text`. Markers, receipts, reactions, corrections and retractions refer to a text. Anna has read a chat up to
+//! the latest of three points: her own last text, the text that her `displayed` marker names (XEP-0333), and the one that she has
+//! published as displayed for her other devices (XEP-0490).
 
 use std::collections::HashMap;
 
@@ -15,15 +25,16 @@ const PASSWORD: &str = "first-password";
 const NAMES: [&str; 3] = ["anna", "bert", "carl"];
 const ANNA: &str = "anna@localhost";
 const ROOM: &str = "team@conference.localhost";
-/// Anna's conversations, each with the index of the other person in it.
+/// Anna's conversations, each with the index in `NAMES` of the other person who writes in it.
 const CHATS: [(&str, usize); 3] = [("bert@localhost", 1), ("carl@localhost", 2), (ROOM, 1)];
 
 /// An address, the stanza-id of its latest message, and the unread count.
 type Entry = (String, String, usize);
 
+/// One row of an archive.
 struct Archived {
     stanza_id: String,
-    /// The id that markers and retractions use.
+    /// The id by which other messages refer to this one: the stanza-id in a room, and the message's own id in a chat.
     reference: String,
     stamp: String,
     is_own: bool,
@@ -31,9 +42,11 @@ struct Archived {
 }
 
 struct Scenario {
+    /// One client for each of `NAMES`, so Anna's comes first.
     people: Vec<Client>,
     /// Anna's second device, which sends only IQs.
     reader: Client,
+    /// The number of messages sent so far, which makes their ids unique.
     sent: usize,
     /// The index of the archive row that Anna has published as displayed, for each chat.
     displayed: HashMap<&'static str, usize>,
@@ -67,6 +80,7 @@ impl Archived {
         })
     }
 
+    /// The id of the message that this one refers to in its child element `name`, if it has one.
     fn target(&self, name: &str, namespace: &str) -> Option<&str> {
         self.message.child(name, namespace)?.attr("id")
     }
@@ -77,8 +91,11 @@ impl Archived {
     }
 }
 
-/// Returns the latest message and the unread count, by reading the archive from its beginning.
+/// Returns the latest text and the unread count, by reading a chat's archive from its beginning. `displayed` is the index of the
+/// row that Anna has published as displayed. `None` if the chat has no text, or only retracted ones.
 fn expected(rows: &[Archived], displayed: Option<usize>) -> Option<(&Archived, usize)> {
+    // `read` is the index of the last row that Anna has read, and `messages` has the indexes of the texts that are not retracted.
+    // `None` is less than any index, so `max` only moves `read` forward.
     let (mut read, mut messages) = (displayed, Vec::new());
     for (index, row) in rows.iter().enumerate() {
         let find = |id: &str| rows.iter().position(|other| other.reference == id);
@@ -89,9 +106,11 @@ fn expected(rows: &[Archived], displayed: Option<usize>) -> Option<(&Archived, u
         if row.is_own {
             read = read.max(row.target("displayed", ns::MARKERS).and_then(find));
         }
+        // A retraction counts only if it comes from the author of the text.
         let retracted = row.target("retract", ns::RETRACTION).and_then(find);
         messages.retain(|at| Some(*at) != retracted || rows[*at].is_own != row.is_own);
     }
+    // The server counts at most 100 unread messages.
     let unread = messages.iter().filter(|at| Some(**at) > read).count();
     Some((&rows[*messages.last()?], unread.min(100)))
 }
@@ -128,7 +147,8 @@ impl Scenario {
         })
     }
 
-    /// Sends a message, and waits until it is in both archives.
+    /// Sends a message from Anna if `is_own` is set, and otherwise from the other person. Its id is `label` and a number. Waits
+    /// until it has arrived, and so is archived.
     async fn send(
         &mut self,
         (chat, other): (&str, usize),
@@ -150,7 +170,14 @@ impl Scenario {
         self.people[sender].barrier().await
     }
 
-    /// Half of the actions send a text. The others refer to one of the last four texts of a chat, if it exists.
+    /// Takes one of 16 actions in a random chat.
+    ///
+    /// Actions 0 to 7 send a text. Only 0 is from Anna, so that unread messages accumulate. The others refer to one of the chat's
+    /// last four texts, and send a text instead if the chosen one does not exist.
+    ///
+    /// The text's recipient marks it as displayed (8 and 9), confirms its receipt (10), reacts to it (11), or tries to retract
+    /// it, which must have no effect (13). Its author corrects it (12) or retracts it (14). With action 15, and if 12 or 13 does
+    /// not apply, Anna publishes the text as displayed.
     async fn take_random_action(&mut self, random: &mut Random) -> Result<()> {
         let (chat, action) = (*random.pick(&CHATS), random.below(16));
         let rows = self.archives.get(chat.0).map_or(&[][..], Vec::as_slice);
@@ -174,6 +201,7 @@ impl Scenario {
             14 => ("retract", ns::RETRACTION, row.is_own),
             _ => return self.publish_displayed(chat.0, index).await,
         };
+        // Reactions, corrections and retractions get a body too. They must not count as texts because of it.
         let fallback = if action > 10 {
             "<body>fallback</body>"
         } else {
@@ -186,6 +214,7 @@ impl Scenario {
         self.send(chat, is_own, name, &content).await
     }
 
+    /// Publishes that Anna has displayed the row `index` of a chat (XEP-0490), or a later row if she has already published that.
     async fn publish_displayed(&mut self, chat: &'static str, index: usize) -> Result<()> {
         let newest = self.displayed.entry(chat).or_default();
         *newest = index.max(*newest);
@@ -231,6 +260,7 @@ impl Scenario {
         }
     }
 
+    /// Checks that the server's list has the expected entries, with the newest first, and returns it.
     async fn check_list(&mut self) -> Result<Vec<Entry>> {
         let mut wanted = Vec::new();
         for (chat, _) in CHATS {
@@ -302,13 +332,14 @@ async fn play(server: &Server, seed: u64) -> Result<()> {
         }
         scenario.check_list().await?;
     }
+    // Exceed the limit of 100 unread messages. This chat is then the first in the list.
     for _ in 0..103 {
         scenario
             .send(CHATS[0], false, "text", "<body>more</body>")
             .await?;
     }
     ensure!(scenario.check_list().await?[0].2 == 100);
-    // An older unread message takes the place of a retracted one.
+    // Retract the last of them. The count must stay at 100, because an older unread message takes its place.
     let retract = format!(
         "<retract xmlns='{}' id='text{}'/>",
         ns::RETRACTION,
@@ -317,6 +348,7 @@ async fn play(server: &Server, seed: u64) -> Result<()> {
     scenario.send(CHATS[0], false, "retract", &retract).await?;
     let listed = scenario.check_list().await?;
 
+    // The administrator's command must show the same list.
     let shown = server.json_rows(&["archive", "inbox", ANNA, "--reason", "test"])?;
     ensure!(shown.len() == listed.len(), "{shown:?}");
     for (row, (with, id, unread)) in shown.iter().zip(listed) {

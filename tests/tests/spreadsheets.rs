@@ -33,6 +33,7 @@ async fn export(server: &Server) -> Result<String> {
 #[tokio::test]
 async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
+    // The name is 张伟 in GBK, which is too short for detecting the encoding. `Nimi` is a heading that the import does not know.
     let file = b"User,Nimi\ns1,\xd5\xc5\xce\xb0";
     let error = import(&server, file)
         .await
@@ -53,6 +54,7 @@ async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<
     input["encoding"] = "gbk".into();
     server.api(&token, "user-import", input).await?;
     ensure!(export(&server).await?.contains("s1,张伟"));
+    // The command line can name both too. In Windows-1250, the byte E8 is `č`.
     import_with(
         &server,
         b"User,Nimi\ns1,Ku\xe8era",
@@ -63,23 +65,32 @@ async fn an_uncertain_encoding_and_an_unknown_heading_must_be_named() -> Result<
     Ok(())
 }
 
+/// Without a column for user names, an import derives them from the names, and version 0.2 derived some differently.
 #[tokio::test]
 async fn a_list_that_version_0_2_has_imported_creates_no_second_accounts() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
+    // Create the accounts that version 0.2 would have created from the five files below.
     let accounts =
         "User,Name\n伟.张,伟 张\nप.रिया,प्रिया\nanna,Anna\nbob.stone,Bob Stone\nkueera,Kuèera";
     import(&server, accounts.as_bytes()).await?;
     let files = [
+        // `kueera`: the file was in Windows-1250 then, and was read as Windows-1252.
         "Name\nKučera",
+        // `伟.张`: the first name always came first, followed by a space.
         "Last name,First name\n张,伟",
+        // `प.रिया`: a combining mark within the name counted as a separator.
         "Name\nप्रिया",
+        // `anna`: the heading `Familienname` was unknown.
         "Vorname,Familienname\nAnna,Berg",
+        // `bob.stone`: the heading `SamAccountName` was unknown.
         "SamAccountName,Name\nbstone,Bob Stone",
     ];
+    // The first round corrects the display names. The second must still recognise the accounts.
     for file in files.repeat(2) {
         let printed = import(&server, file.as_bytes()).await?;
         ensure!(printed.contains("New accounts: 0."), "{file}: {printed}");
     }
+    // Version 0.2 would have derived `anna` here too, but that account is now Anna Berg's, so Anna Roth gets her own.
     import(&server, b"Vorname,Familienname\nAnna,Roth").await?;
     let list = export(&server).await?;
     ensure!(
@@ -96,6 +107,8 @@ async fn every_dialect_gives_the_same_people_and_an_export_has_no_formulas() -> 
     let utf16 = "\u{feff}NAME\tclass\r\nZoë Berg\t5A\r\n"
         .encode_utf16()
         .flat_map(u16::to_le_bytes);
+    // The same person in UTF-16 with tabs; in Windows-1252 with a title and empty rows; and with Excel's `sep=` line, CR as the
+    // line ending, extra spaces and an unused column.
     for file in [
         Vec::from_iter(utf16),
         b"Pupils, by class;;\r\n\r\nLast name;First name;Class\r\n;;\r\nBerg;Zo\xeb;5a".to_vec(),
@@ -109,6 +122,7 @@ async fn every_dialect_gives_the_same_people_and_an_export_has_no_formulas() -> 
             "{printed}"
         );
     }
+    // A spreadsheet would run this name as a formula. The export defuses it with apostrophes, which an import removes again.
     import(
         &server,
         b"User,Name,Groups\nbob,=1+1;@SUM(A1),\"5a, Choir\"",

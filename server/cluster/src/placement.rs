@@ -1,6 +1,11 @@
 //! Computes which cluster member serves each slot (a group of accounts, rooms or domains). A slot has a current *home*, a desired
-//! home, and a successor (*heir*) for a failover. A *run* is one process of a member. The *keeper* is the run that serves all
-//! slots that are not spread over the members.
+//! home, and a successor (*heir*) for a failover. A *run* is one process of a member. The *keeper* is the run with the services
+//! that a cluster has only once.
+//!
+//! The *slot table* has an entry for each slot: either a run, or the special value `KEEPERS`, which stands for whichever run is
+//! the keeper. If slots are *spread* over the members, each should be at the candidate that ranks highest for it. Otherwise all
+//! entries should be `KEEPERS`. The table also lists the `pins`, with which an operator ties a slot to a member, and the runs
+//! that are `leaving`, which means shutting down. This file only computes the desired entries; it moves no slot.
 //!
 //! These are pure functions of the state in the Raft store, so all members reach the same result without coordination.
 
@@ -53,7 +58,7 @@ impl ClusterSnapshot {
         !self.live_runs.values().any(has_spread_off)
     }
 
-    /// The run that serves a slot.
+    /// The run that serves a slot, or `NOBODY` if the table names a run that is not alive.
     pub fn home(&self, slot: Slot) -> Run {
         match self.table.entry(slot) {
             run if self.live_runs.contains_key(&run) => run,
@@ -62,7 +67,8 @@ impl ClusterSnapshot {
         }
     }
 
-    /// Collects the runs that are candidates for slots.
+    /// Collects the runs that are candidates for slots: those that have published a record, have `cluster.spread` on, and are not
+    /// shutting down.
     pub fn candidates(&self) -> Candidates<'_> {
         let is_eligible = |(run, live): &(&Run, &LiveRun)| {
             let is_willing = matches!(
@@ -86,9 +92,11 @@ impl ClusterSnapshot {
             .live_runs
             .iter()
             .filter(|(run, _)| **run != self.keeper);
-        // The next keeper, in the same order as in `keeper/order.rs`.
+        // The run that would become the keeper next: among those with the newest version, the one that started last, which has
+        // the highest number. This must match the order in `keeper/order.rs`.
         let next_keeper = others.max_by_key(|(run, live)| (&live.version, **run));
         let next_keeper = next_keeper.map_or(NOBODY, |(run, _)| *run);
+        // The view lists the runs that this member may send to: its own, and those that have published their record.
         let has_record = |live: &LiveRun| live.readiness != SlotReadiness::Unknown;
         let runs = self.live_runs.iter().filter(|(_, live)| has_record(live));
         let candidates = self.candidates();
@@ -155,8 +163,9 @@ impl Candidates<'_> {
         Some(self.ranks(slot, except).filter(|rank| *rank > own).count())
     }
 
-    /// The desired table entry for a slot whose home is alive: the candidate with the highest rank. If that candidate is not ready,
-    /// the slot stays where it is, unless the slot is pinned or its home is leaving or partitioned.
+    /// The desired table entry for a slot whose home is alive: the candidate with the highest rank. If that candidate is not
+    /// ready, the slot stays where it is, with three exceptions: its home is partitioned and the candidate is not, the slot is
+    /// pinned, or its home is leaving.
     pub fn wanted(&self, slot: Slot) -> Run {
         if !self.is_spread {
             return KEEPERS;

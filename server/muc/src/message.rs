@@ -1,4 +1,12 @@
 //! XEP-0045 §7.4, §7.5, §8.1: groupchat messages, private messages between occupants, and subject changes.
+//!
+//! These functions check a message, and do no I/O. They add *effects* to `out`, which the room's task then carries out in order.
+//! `Commit` passes a groupchat message to the archive writer, and the room broadcasts it afterwards. A message that is not to be
+//! archived also uses `Commit`, so that it cannot overtake earlier ones. `Retract` retracts an earlier message (XEP-0424).
+//! `Store` writes a change of the room's settings, and the room applies it once it is stored. `Post` sends a message to an
+//! account.
+//!
+//! `input.from` is the sender's session, and `input.from.key` the number that identifies that session.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -30,7 +38,8 @@ pub(crate) fn is_subject(stanza: &Stanza) -> bool {
 /// Number of private messages that are remembered.
 const RECENT_PRIVATE_MAX: usize = 256;
 
-/// Hashes of the recipient and id of recent private messages. Only these show whether an error replies to a private message.
+/// Hashes of the recipient's session and the id of recent private messages. When a client sends an error, only these show whether
+/// it replies to a private message, and must be forwarded to that message's sender.
 #[derive(Default)]
 pub(crate) struct RecentPrivate(VecDeque<u64>);
 
@@ -82,8 +91,9 @@ impl Room {
         speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
     }
 
-    /// An occupant's message as the others receive it: from the nickname, and without elements that only the room may add. Owners
-    /// may keep a `<delay/>`, to import the history of a one-to-one chat (§7.9).
+    /// An occupant's message as the others receive it: from the nickname, with the occupant id (`speaker.id`, XEP-0421), and
+    /// without elements that only the room may add. Owners may keep a `<delay/>`, to import the history of a one-to-one chat
+    /// (§7.9).
     fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
         let room = self.jid.as_str();
         let is_owner = speaker.affiliation == Affiliation::Owner;
@@ -97,9 +107,12 @@ impl Room {
         message.strip(&is_forged).append(&speaker.id).build()
     }
 
-    /// Whether messages may be written to the database. A room whose own archive is disabled still writes them for the history on
-    /// joining, and later deletes them (`Task::trim`). Only a room whose archive is enabled on a host that disables archives
-    /// writes none; its existing rows stay.
+    /// Whether messages may be written to the database. `limits.archives` says whether the host allows archives, and
+    /// `config.archived` whether the room has enabled its own.
+    ///
+    /// A room that has disabled its archive still writes messages, because the history for joining clients is read from them, and
+    /// later deletes them (`Task::trim`). Only a room that has enabled its archive on a host that allows none writes nothing. Its
+    /// existing rows stay.
     pub(crate) fn may_archive(&self) -> bool {
         self.limits.archives || !self.config.archived
     }
@@ -110,6 +123,7 @@ impl Room {
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
+        // The sender must be an occupant, or a subscriber (MUC/Sub), who can speak without joining.
         let speaker = self.participant(input)?;
         if is_subject(&input.stanza) {
             return self.set_subject(input, &speaker, now, out);
@@ -134,6 +148,7 @@ impl Room {
             // Exempts the sender's next join from the rate limit, for bots that join for each message.
             self.limiter.note_message(&input.from.bare);
         }
+        // `is_kept` rejects messages without lasting content, such as chat states, and those whose hints forbid archiving.
         let to_archive = self.may_archive() && hints::is_kept(&message);
         if to_archive {
             // If the room has begun to show real JIDs, store the position up to which senders stay anonymous in the archive.
@@ -181,6 +196,8 @@ impl Room {
         Ok(())
     }
 
+    /// §8.1: changes the subject, which is stored with the room's settings. `message` is broadcast once it is stored, and
+    /// `with_delay` is the copy for clients that join later.
     fn set_subject(
         &self,
         input: &Incoming,
@@ -237,6 +254,7 @@ impl Room {
             copies: clients,
             by: Some(input.clone()),
             own,
+            // The block lists and other rules of the real sender and recipient apply to the delivery.
             parties: Some(self.parties_by_nick(input, target, first.full.clone())),
         };
         out.0.push(Effect::Post(Box::new(notification)));

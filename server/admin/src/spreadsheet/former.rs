@@ -1,5 +1,10 @@
-//! The accounts that version 0.2 created from a list. It knew fewer headings and derived some user names differently, and
-//! importing such a list again must not give anybody a second account.
+//! Works out which account version 0.2 would have created for a row of a spreadsheet, so that importing the same list again gives
+//! nobody a second account.
+//!
+//! If a row has no user name, an import derives one from the person's name. Version 0.2 knew fewer headings (`FIRST_HEADINGS`),
+//! read encodings differently, and derived some user names differently. This file repeats that behaviour, with its mistakes, and
+//! must not be improved. Its results are only candidates: the import uses one if the row's current address has no account, the
+//! candidate does, and that account has the person's name.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +16,16 @@ use super::table::Row;
 use super::vocabulary::FIRST_HEADINGS;
 use super::{encoding, person, value};
 
+/// The number of characters of a name from which the user name is derived.
 const NAME_CHARACTERS: usize = 40;
 
-/// A row as version 0.2 imported it.
+/// A row as version 0.2 may have imported it: the account's bare JID, and the display name that it got.
 pub(crate) struct LegacyRow {
     pub account: String,
     pub name: String,
 }
 
-/// The indexes of the columns that version 0.2 read names from.
+/// The indexes of the columns from which version 0.2 read the user name, the whole name, the first name and the last name.
 pub(super) struct FormerLayout {
     pub user: Option<usize>,
     name: Option<usize>,
@@ -28,8 +34,10 @@ pub(super) struct FormerLayout {
 }
 
 impl FormerLayout {
-    /// `None` if version 0.2 refused this header.
+    /// Finds the columns in a header row. `None` if version 0.2 refused a file with this header.
     pub fn of(header: &Row) -> Option<Self> {
+        // A heading is compared in lower case and by its letters alone. Each entry of `FIRST_HEADINGS` has the headings for one
+        // meaning, separated by spaces.
         let meaning = |cell: &String| {
             let key = cell
                 .to_lowercase()
@@ -48,6 +56,8 @@ impl FormerLayout {
             Column::LastName,
         ]
         .map(find);
+        // Version 0.2 needed a column with the whole name or the first name. Next to a whole name, the first and the last name
+        // had to be both present or both absent.
         let was_accepted = match name {
             Some(_) => first.is_some() == last.is_some(),
             None => first.is_some(),
@@ -60,13 +70,18 @@ impl FormerLayout {
         })
     }
 
-    /// The accounts that a row can have got. Version 0.2 read every code page as Windows-1252, which garbled names.
+    /// The accounts that version 0.2 may have created for a row.
+    ///
+    /// It read every file that was not in Unicode as Windows-1252, which garbled names: `Kučera` in Windows-1250 became `Kuèera`.
+    /// The encoding of the file that was imported then is unknown. So besides the correct name, there is a candidate for each
+    /// code page: the name is encoded in that code page, and decoded as Windows-1252.
     pub fn read(&self, row: &Row, host: &str) -> Vec<LegacyRow> {
         let Some(name) = self.name(row) else {
             return Vec::new();
         };
         let mut spellings = BTreeSet::from([name.clone()]);
         for code_page in encoding::code_pages() {
+            // `false` means that the code page has all characters of the name.
             if let (bytes, _, false) = code_page.encode(&name) {
                 spellings.insert(
                     WINDOWS_1252
@@ -83,7 +98,8 @@ impl FormerLayout {
         spellings.into_iter().filter_map(former).collect()
     }
 
-    /// The name from which the user name was derived.
+    /// The name from which version 0.2 derived the user name. `None` if the row has a user name, so that nothing was derived, or
+    /// if `value`, which cleans a cell, rejects one as damaged.
     fn name(&self, row: &Row) -> Option<String> {
         let text = |index: Option<usize>| value(index.map_or("", |index| row.cell(index))).ok();
         if !text(self.user)?.is_empty() {
@@ -99,12 +115,17 @@ impl FormerLayout {
     }
 }
 
+/// Derives a user name as version 0.2 did: `Zoë Berg` becomes `zoe.berg`.
+///
+/// Unlike today's `localpart_from_name`, it treats every character that is not alphanumeric as a separator. That includes some
+/// marks within words, such as the virama of Indic scripts.
 fn localpart(name: &str) -> String {
     let lower = name
         .to_lowercase()
         .replace('ß', "ss")
         .replace(['\'', '’'], "");
     let lower = String::from_iter(lower.chars().take(NAME_CHARACTERS));
+    // Remove accents, which NFD turns into separate combining characters. A name that is not ASCII even then keeps them.
     let plain = String::from_iter(lower.nfd().filter(|c| !('\u{300}'..='\u{36f}').contains(c)));
     let letters = if plain.is_ascii() { plain } else { lower };
     let words = letters.split(|c: char| !c.is_alphanumeric());

@@ -1,9 +1,18 @@
 //! The queues of messages to other cluster members. Each slot (a group of accounts and rooms) has one queue, called its *gate*.
 //! It sends to the slot's *home*: the *run*, or process of a member, that serves the slot.
 //!
-//! A home first *accepts* a message, and may send the *answer* later. Until it is accepted, a message is kept for repetition.
-//! Except for [`Waiting::First`], it never overtakes an earlier one for the same slot. A gate either sends to one run or holds its
-//! messages. It switches to another run only after the first has accepted everything or is dead. This file does no I/O.
+//! A home first *accepts* a message, and may send the *answer* later. Until it is accepted, a message is kept, so that it can be
+//! sent again. Except for [`Waiting::First`], it never overtakes an earlier one for the same slot. A gate therefore sends to only
+//! one run at a time. If the slot's home changes, the gate *holds* new messages until the previous run has accepted or refused
+//! all that it was sent, or is dead.
+//!
+//! The `View` is this member's copy of the table of homes, and its *revision* grows with each change. Members learn of a change
+//! at different times, so each message carries the revision by which it was routed. A run *refuses* a message if it does not
+//! serve the slot, or has begun to serve it only after that revision. The gate then holds the message again, and retries with a
+//! newer view, or after the next `sweep`, which runs every second.
+//!
+//! Each message has a number, which the replies refer to, and a gate sends its held messages in the order of these numbers. This
+//! file does no I/O.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -20,9 +29,9 @@ use super::reply::Reply;
 const NO_HOME_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a message waits for its answer once a home may have received it.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
-/// While the gates hold more than this, every kind of message times out, so that there is room for message stanzas.
+/// While the gates keep more bytes than this, even `Lasting` and `First` messages time out, to leave room for message stanzas.
 const LASTING_BYTES: usize = 16 * 1024 * 1024;
-/// Messages with a number below this are sent before all others for their slot.
+/// This is added to the number of every message except the `First` ones, so that those sort before all others.
 const FIRST_ORDINARY_NUMBER: u64 = 1 << 62;
 
 /// The callback that receives a message's reply.
@@ -41,7 +50,7 @@ pub enum Waiting {
 
 /// A message that has not been answered yet.
 struct Pending {
-    /// The slot whose gate waits for this message, if any.
+    /// The slot whose gate waits for this message. `None` once it is accepted, or if it was sent directly to a run.
     slot: Option<Slot>,
     /// The slot of the account or room on whose behalf it is sent: its [author](super::Route::author).
     author_slot: Option<Slot>,
@@ -61,10 +70,11 @@ struct Gate {
     /// The run that the unaccepted messages were sent to, and the revision of the view at that time.
     run: Run,
     revision: u64,
+    /// How many messages were sent to `run`, and have been neither accepted nor refused yet.
     unaccepted: u32,
     /// The numbers of the messages that have not been sent.
     held: BTreeSet<u64>,
-    /// Whether `run` has refused a message, because it does not serve the slot at `revision`.
+    /// Whether `run` has refused a message that was routed by `revision`. Nothing is sent while this is set.
     was_refused: bool,
 }
 
@@ -80,6 +90,7 @@ pub trait GateOutput {
 pub struct Gates {
     pending: HashMap<u64, Pending, RandomState>,
     gates: HashMap<Slot, Gate, RandomState>,
+    /// Counts all messages. It does not include `FIRST_ORDINARY_NUMBER`.
     last_number: u64,
     /// The total size of the kept messages.
     pub bytes: usize,
@@ -146,6 +157,7 @@ impl Gates {
         };
         let home = view.home(slot);
         if gate.unaccepted == 0 {
+            // No message is under way, so the gate can be removed, or can switch to the current home without reordering anything.
             if gate.held.is_empty() {
                 self.gates.remove(&slot);
                 return output.is_busy(slot, false);
@@ -155,6 +167,8 @@ impl Gates {
             (gate.run, gate.revision) = (home, view.revision);
         }
         output.is_busy(slot, true);
+        // Keep holding after a refusal, while an earlier home still has unaccepted messages, and while the home is not a known,
+        // live run.
         if gate.was_refused || gate.run != home || !view.runs.contains(&home) {
             return;
         }
@@ -188,6 +202,7 @@ impl Gates {
         let Some(slot) = pending.slot.take() else {
             return;
         };
+        // A message that has timed out may still be held. Only one that was sent counts as unaccepted.
         if let Some(gate) = self.gates.get_mut(&slot)
             && !gate.held.remove(&number)
         {
@@ -245,7 +260,8 @@ impl Gates {
     /// Removes the messages that have timed out and returns their waiters. Also retries refused messages.
     pub fn sweep(&mut self, view: &View, output: &impl GateOutput) -> Vec<Waiter> {
         let now = Instant::now();
-        // Messages that go first must time out later than all the messages behind them.
+        // A `First` message gets twice the time, because it must outlast the messages behind it. A message that no home can have
+        // seen gives up early.
         let is_timed_out = |number: u64, pending: &Pending| {
             if self.is_abandoned {
                 return true;
@@ -270,6 +286,7 @@ impl Gates {
         let timed_out = timed_out.into_iter();
         let waiters = timed_out.filter_map(|number| self.end(number, view, output));
         let waiters = waiters.collect();
+        // Retry after a refusal even if the view has not changed, but only once all messages of that attempt have been settled.
         for gate in self.gates.values_mut().filter(|gate| gate.unaccepted == 0) {
             gate.was_refused = false;
         }
@@ -285,6 +302,7 @@ impl Gates {
     /// The author's and the target's slot of each message up to `last_number` that no home has accepted yet. A slot waits for
     /// its authors' messages before it moves, so that their later messages from the new home cannot overtake them.
     pub fn unaccepted(&self, last_number: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
+        // The remainder removes `FIRST_ORDINARY_NUMBER` from a message's number.
         let earlier = (self.pending.iter())
             .filter(move |(number, _)| *number % FIRST_ORDINARY_NUMBER <= last_number);
         earlier.filter_map(|(_, pending)| Some((pending.author_slot, pending.slot?)))

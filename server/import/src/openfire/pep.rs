@@ -1,4 +1,11 @@
-//! Reads Openfire's PEP nodes and items. The `serviceID` of an account's nodes is its bare JID.
+//! Reads Openfire's PEP nodes and items. They share their tables with the pubsub service, and are recognised by their
+//! `serviceID`, which is the bare JID of a local account.
+//!
+//! The dump is read twice, and these functions run in the second pass, each for one row. The first pass has saved some columns of
+//! related tables in `held`, a temporary database, under the key of their node: its service, a newline and its name.
+//! `held.with_key` returns the saved rows, `values` the first columns of one, and `held_values` the first column of each.
+//!
+//! An error that is made from a text skips only the current row, and the text is reported as the reason.
 
 use super::{Outcome, Reader, accounts, non_empty, optional, parse, standalone, time};
 use crate::dump::Row;
@@ -15,6 +22,8 @@ const BOOLEAN_FIELDS: [(&str, &str); 4] = [
 ];
 
 impl Reader<'_> {
+    /// Reads a row of `ofPubsubNode`, together with the node's allowed roster groups, affiliations and subscribers. The account's
+    /// own affiliation and subscription are left out.
     pub(super) fn node(&mut self, row: &Row) -> Outcome {
         let (service, name) = (row.text("serviceid")?, optional(row, "nodeid")?);
         if !row.boolean("leaf")? {
@@ -40,6 +49,7 @@ impl Reader<'_> {
             ..Node::default()
         };
         for held in self.held.with_key("ofpubsubaffiliation", &key)? {
+            // The saved columns are the JID and its affiliation.
             let affiliation = match held.values() {
                 [jid, _] if jid == service => continue,
                 // Openfire has no members. Its whitelist is everybody with the affiliation `none`.
@@ -52,6 +62,7 @@ impl Reader<'_> {
                 .push((jid.to_owned(), affiliation.to_owned()));
         }
         for held in self.held.with_key("ofpubsubsubscription", &key)? {
+            // The saved columns are the JID and the state of its subscription.
             if let [jid, "subscribed"] = held.values()
                 && jid != service
             {
@@ -61,17 +72,21 @@ impl Reader<'_> {
         self.emit(&owner, Record::Node(node))
     }
 
+    /// Reads a row of `ofPubsubItem`.
     pub(super) fn item(&mut self, row: &Row) -> Outcome {
         let (service, node, id) = (row.text("serviceid")?, row.text("nodeid")?, row.text("id")?);
         let owner = self.local(service).ok_or(NOT_PEP)?;
         let payload = match optional(row, "payload")? {
             "" => None,
+            // The embedded database has only the id of a large object here. `lob` reads its text from a separate file.
             number if number.bytes().all(|byte| byte.is_ascii_digit()) => {
                 Some(parse(&self.lob(number)?)?)
             }
             xml => Some(parse(xml)?),
         };
-        // Since 4.3, private XML is the item `current` of a private node that is named after its namespace.
+        // Since 4.3, Openfire stores private XML (XEP-0049) as the item `current` of a node that is named after its namespace,
+        // and whose access model (the saved column of `ofpubsubnode`) is `whitelist`. Such an item is imported both as private
+        // XML and as an item.
         if let Some(payload) = &payload
             && id == "current"
             && payload.ns() == node
@@ -90,6 +105,7 @@ impl Reader<'_> {
     }
 }
 
+/// Converts the columns of a node to the fields of its configuration form (XEP-0060 §16.4.4).
 fn configuration(row: &Row) -> Result<Fields, String> {
     let mut config = Fields::new();
     let mut set = |field: &str, value: &str| {

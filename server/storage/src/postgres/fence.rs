@@ -1,10 +1,13 @@
 //! Fencing: stops a cluster member that was declared dead from writing to the database. A *run* is one process of a member, from
 //! its start to its exit.
 //!
-//! Each connection that may write first takes a shared lock for its run. Its next statement checks whether the run is marked
-//! dead. To fence a run, another member commits the mark and then terminates connections until none holds the lock. A connection
-//! that already had the lock is terminated, and one that takes it later sees the mark. Writes need no extra check, and a process
-//! that freezes inside a transaction cannot block the others.
+//! Each connection that may write first takes a shared advisory lock for its run. Its next statement checks whether the run is
+//! marked dead in the table `member_fence`. To fence a run, another member commits the mark and then terminates connections until
+//! none holds the lock. A connection that already had the lock is terminated, and one that takes it later sees the mark. Writes
+//! need no extra check, and a process that freezes inside a transaction cannot block the others.
+//!
+//! A `Run` consists of the cluster's id and its `incarnation`, a number that is unique within the cluster. A `Lease` here is a
+//! connection that is borrowed from a pool; it is unrelated to a member's lease.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,7 +52,10 @@ impl Membership {
         Ok(())
     }
 
-    /// Takes the locks and checks for the dead mark. Every new connection does this first.
+    /// Takes two locks and checks for the dead mark. Every new connection of a member does this first.
+    ///
+    /// The first lock, `lock::DATABASE`, keeps a cluster and a single server from using the same database: members share it, and
+    /// a single server holds it exclusively. The second is the lock of this run, if there is a run yet.
     pub(super) async fn enter(&self, connection: &mut PgConnection) -> Result<(), Error> {
         let mut sql = lock::share_sql(lock::DATABASE);
         if let Some(run) = self.run {
@@ -62,6 +68,8 @@ impl Membership {
                 number(run)
             ));
         }
+        // Each statement returns one row: whether the database lock was granted, whether the run's lock was granted, and whether
+        // the run is dead. The locks are only tried, so nothing waits.
         let rows = script(connection, sql).await?;
         if !is_true(rows.first())? {
             let holder = lock::holder(connection, lock::DATABASE).await?;
@@ -136,6 +144,7 @@ async fn mark_dead(lease: &mut Lease, run: Run) -> Result<(), Error> {
 
 /// Registers a new run. Returns `Fenced` if it is already marked dead.
 pub(super) async fn register(lease: &mut Lease, run: Run) -> Result<(), Error> {
+    // The update changes nothing. It is there because `RETURNING` would return no row with `DO NOTHING`.
     let sql = "INSERT INTO member_fence (cluster, run) VALUES ($1, $2)
                ON CONFLICT (cluster, run) DO UPDATE SET dead = member_fence.dead RETURNING dead";
     let statement = sqlx::query(sql).bind(&run.cluster[..]).bind(number(run));

@@ -1,4 +1,8 @@
-//! Debian's ejabberd: its configuration, and accounts and rosters loaded into Mnesia at its start.
+//! Prepares Debian's ejabberd for a load test: its configuration, its accounts and rosters, and the command that starts it.
+//!
+//! ejabberd keeps accounts and rosters in Mnesia, Erlang's built-in database. They are written to a file as Erlang terms, and an
+//! expression on the command line inserts them into Mnesia once ejabberd has started. Only the message archive is in PostgreSQL.
+//! The `Plan` says what one measurement needs, and the `Site` has what all servers of a run share.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -96,8 +100,15 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
     Ok(text)
 }
 
-/// Accounts and rosters in the form of `mnesia:load_textfile`'s records, one term per line.
+/// Accounts and rosters as Mnesia records, one Erlang term per line. A record is a tuple of its table's name and its fields, and
+/// `<<"text">>` is a string.
+///
+/// `passwd` has the key (user and host) and the SCRAM keys, which are the same for all accounts. `sr_group` defines a shared
+/// roster group whose members see each other, and `sr_user` adds a member. `roster` has the key (user, host and contact), the
+/// owner, the contact, an empty name, the subscription, the pending request (`none`), and three empty fields for the groups, the
+/// request's text and additional XML.
 fn records(plan: &Plan, installation: &Installation) -> Result<String> {
+    // Some versions also have the hash function in the key of `passwd`, or a field `approved` after the subscription.
     let has_hash = installation.declares("ejabberd_auth.hrl", "binary(), atom()}")?;
     let hash = if has_hash { ",sha256" } else { "" };
     let has_approval = installation.declares("mod_roster.hrl", "approved")?;
@@ -161,6 +172,7 @@ pub(super) async fn prepare(
         }
         database_pid = Some(postgres.pid()?);
     }
+    // `ok` is an Erlang expression that does nothing.
     let before_load = join_expression.as_deref().unwrap_or("ok");
     let (mut command, ready_marker) =
         installation.command(directory, &config, &accounts, before_load);
@@ -253,6 +265,7 @@ impl Installation {
             ready_marker.display()
         );
         let mut command = self.erl();
+        // `+K true` enables kernel polling, and `+P` is the limit on Erlang processes.
         command.args(["-noinput", "+K", "true", "+P", "250000"]);
         command
             .args(["-mnesia", "dir"])

@@ -1,7 +1,8 @@
 //! Stored hosts, and the limits of a host, on either engine.
 //!
-//! A *stored host* was added by command instead of in the configuration file. The list of them has a version, and `host_put`
-//! changes it only if the caller names the current one.
+//! A *stored host* was added by command instead of in the configuration file. The list of them has a version, which is empty at
+//! first. `host_put` takes the expected and the new version, and changes the list only if it has the expected one. A row is a
+//! host's state and its options, and `None` deletes it.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -58,6 +59,7 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
     s.account_create("example.net", "other", &keys(1), NOW, &[])
         .await
         .unwrap();
+    // Twelve accounts are created at once on a host that allows five. The other host's account must not count.
     let create = |n: u32| {
         let (s, name) = (s.clone(), format!("user{n}"));
         tokio::spawn(async move {
@@ -72,6 +74,7 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
         (5, 5)
     );
 
+    // Each of the five reserves a file of 10 bytes at once, and the host has room for 20 bytes.
     let limits = UploadLimits {
         per_day: 9,
         bytes_max: 99,
@@ -94,6 +97,7 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
     assert_eq!(s.upload_host_bytes(HOST, NOW).await.unwrap(), 20);
     assert_eq!(s.upload_host_bytes("example.net", NOW).await.unwrap(), 0);
 
+    // The limit on accounts also applies to an invitation, which must stay usable after the refusal.
     let invitation = invitations::invitation("i", accounts[0]);
     assert!(s.invitation_add(&invitation, 9).await.unwrap());
     let register = async || {
@@ -105,6 +109,11 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
     assert_eq!(register().await, Ok(true));
 }
 
+/// Erasing a host must not touch a host that is its subdomain. `host_erase_step` deletes only the rows that do not go away with
+/// the host's accounts, rooms and nodes, and returns their number.
+///
+/// Each of the two hosts gets an invitation, a report, a pubsub service and a PEP service. Each service keeps one node, and
+/// deletes another that has a subscriber, which leaves a pending notification.
 pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -137,6 +146,7 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
                 .unwrap();
         }
     }
+    // Only `HOST` has rooms. Destroying one reserves its name, and records the owner who may use the name again.
     let gone = RoomGone {
         until: at_second(60),
         address: None,
@@ -147,14 +157,18 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
     s.room_destroy(room, Some(&gone), &[]).await.unwrap();
     rooms::create_room(s, "kept", "alice@example.org").await;
 
+    // PEP services and the services of the subdomain are not listed.
     let mut services = s.host_services(HOST, 9).await.unwrap();
     services.sort();
     assert_eq!(services, ["conference.example.org", "pubsub.example.org"]);
-    // An invitation, a report, a room's name with its owner, and a notification.
+    // The five rows are the invitation, the report, the reserved room name, the record of its owner, and the notification of the
+    // pubsub service. The subdomain has no rooms, so its three other rows must still be there afterwards.
     assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 5);
     assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 0);
     assert_eq!(s.host_erase_step("sub.example.org", 9).await.unwrap(), 3);
 
+    // `host_revoke` deletes the subscriptions that the host and its users have elsewhere: here, the first two. The third belongs
+    // to the subdomain, and the fourth to the domain `x`, because everything after the slash is its resource.
     let service = "pubsub.sub.example.org";
     let node = s.pubsub_node(service, "kept").await.unwrap().unwrap();
     for jid in [
