@@ -149,7 +149,8 @@ fn message(body: &[u8]) -> Vec<u8> {
     [&length[..], body].concat()
 }
 
-/// A joiner gets no certificate without the secret, and never one for another member.
+/// A member accepts a joiner's proofs only if the input contains the valid proof, and sends at most its own proof and a refusal.
+/// The member here has no cluster, so this test does not cover the checks for issuing a certificate.
 #[test]
 fn fuzz_joining() {
     let world = world();
@@ -171,6 +172,8 @@ fn fuzz_joining() {
             let checked = join::check_proofs(&mut other, &EXPORTED, world.secrets()).await;
             if checked.is_ok() {
                 assert!(input.windows(proof.len()).any(|part| part == proof));
+                // The registry is the cluster's record of its CA and its members' keys. Without one, `grant` refuses every
+                // request before parsing it. `fuzz_certificate_request` covers the parser.
                 let issuer = CertificateIssuer {
                     registry: None,
                     secrets: world.secrets(),

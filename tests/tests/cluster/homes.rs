@@ -178,6 +178,9 @@ async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<
 /// A client that cannot resume is reported as gone even if its account keeps moving after its home has died.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
+    // `return_seconds` (also named `reconnect_grace_seconds`) is the time that clients have to reconnect after their home has
+    // crashed. Despite its section, it also applies to presence between local accounts. The time counts from the takeover by the
+    // *successor*, the account's next home. Once it has passed, the account's current home sends the unavailable presence.
     let cluster = Cluster::start(3, "federation.return_seconds = 3")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let users = [
@@ -211,7 +214,10 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
                 break member;
             }
         };
-        // The account is at another member when the successor's timer expires.
+        // The account first leaves the successor for 3,500 ms, which is longer than `return_seconds`. It is therefore away when
+        // the successor's timer expires, and a later home must find the session's record and send the presence. The moves
+        // continue until the watcher receives a stanza. A timer that restarted at each move would also expire within one stay, so
+        // the test shows that the presence survives a move, but not that it is sent on time.
         for member in [1 - successor, successor].into_iter().cycle() {
             pin(&cluster, &jid[0], member).await?;
             tokio::time::sleep(Duration::from_millis(3_500)).await;

@@ -63,7 +63,8 @@ async fn show(context: &Context, address: &str) -> Result<ProfileInfo, Failure> 
         .await?
         .and_then(|card| Element::parse_stored(card.xml).ok());
     let photo = add_to_vcard(card, &profile).and_then(|card| vcard::photo(&card));
-    // Detect the image type from the bytes, because the type that the user has declared is not trusted.
+    // Detect the image type from the bytes, because the type that the user has declared is not trusted. PNG is only the
+    // fallback: the bytes are not converted, and are labelled `image/png` if their format is not recognised.
     let photo = photo.map(|photo| vcard::Photo::new(photo.bytes, "image/png"));
     Ok(ProfileInfo {
         account: account.jid(),

@@ -6,6 +6,10 @@
 //! each debt, that is, have the message in their queues. A catch-up *claims* each message in the ledger before it sends it. The
 //! claim fails if the debt is paid or a connected session holds it, so the message is not delivered again.
 //!
+//! Some names use "hold" in other senses, unrelated to the ledger. `send_or_hold` sends a stanza, or delays it while the client
+//! says that it is inactive (XEP-0352). `held_since` is when a stanza began to be delayed, and `hold_for_fetch` delays a page.
+//! `held_bytes` is the size of the output that the client has not read or acknowledged yet.
+//!
 //! Live stanzas that must not overtake the owed messages wait in `behind_catch_up`. They are merged with the pages by position,
 //! and the remaining ones are sent when the catch-up ends.
 //!
@@ -84,6 +88,10 @@ impl Session {
         // The session is disconnected, and its catch-up has not begun. It reads nothing until its client returns, which can take
         // long. Meanwhile `behind_catch_up` is not copied to the cluster member that would take the session over after a failure
         // (its mirror). So the stanza is kept out of that queue if possible.
+        //
+        // `has_unserved` returns true if some debt has no holder that its closure accepts, or if the ledger may not know every
+        // debt. Here the closure accepts any holder, even a disconnected one: this session is disconnected too, so its own copy
+        // would not reach a client any sooner.
         let read_ledger = |entry: Option<&mut Entry>| {
             let ledger = &entry?.ledger;
             Some((
@@ -102,8 +110,9 @@ impl Session {
             (Some((true, _)), Some(debt)) if self.leave_in_storage(&delivery) => {
                 self.on_left_in_storage(debt)
             }
-            // Every owed message already has a holder, and none was left for this session. The catch-up is therefore cancelled,
-            // and nothing has to wait for it.
+            // Every owed message already has a holder, and neither the ledger nor a marker says that one was left for this
+            // session. The catch-up is therefore cancelled, and nothing has to wait for it. No message is lost, because the need
+            // for a catch-up is checked again when a client resumes (`set_waiting`) and when a holder's session ends.
             (Some((false, false)), _) if !self.behind_catch_up.iter().any(is_left) => {
                 (self.catch_up, self.catch_up_retry_at) = (None, None);
                 self.send_all_behind_catch_up();
@@ -130,9 +139,10 @@ impl Session {
 
     /// Records since and until when the session waits for its client, in seconds; both are 0 when it is connected.
     ///
-    /// That can change who should deliver the owed messages. If some may be held by no connected session, the account's *reader*,
-    /// its connected and available session with the highest priority, is told to catch up. That happens under the account's lock,
-    /// so that later messages cannot overtake them.
+    /// That can change who should deliver the owed messages. If some may be held by no connected session, the account's *reader*
+    /// is told to catch up. The reader is chosen among the available sessions with a non-negative priority: a connected one if
+    /// possible, and then the one with the highest priority. The command is sent under the account's lock, so that later messages
+    /// cannot overtake the owed ones.
     pub(super) fn set_waiting(&self, since: u64, until: u64) {
         let about = &self.handle.about;
         self.parts
@@ -140,6 +150,8 @@ impl Session {
             .with(self.handle.bare.as_str(), |entry| {
                 about.waits_since.store(since, Ordering::Relaxed);
                 about.waits_until.store(until, Ordering::Relaxed);
+                // `reader()` also decides whether a catch-up is needed. It returns `None` if the ledger knows all debts, and each
+                // is acknowledged or held by a connected session. If the reader itself is disconnected, any holder is enough.
                 let reader = entry.and_then(|entry| entry.reader());
                 // A catch-up that has begun must restart: debts that it skipped because others held them may now have only
                 // disconnected holders. The command is needless only if this session is the reader and has not begun.
@@ -148,6 +160,7 @@ impl Session {
                     reader.key == self.handle.key
                         && catch_up.is_some_and(|state| !state.has_begun())
                 };
+                // A disconnected reader cannot read pages, so it gets no command. This function runs again when it resumes.
                 if let Some(reader) = reader
                     && reader.has_stream()
                     && !reads_already(&reader)
