@@ -15,7 +15,7 @@ use eider_xmpp::payload::rsm::{Position, Request};
 
 use crate::config::Amount;
 use crate::dispatch::Node;
-use crate::notify::item_element;
+use crate::notify::{item_element, last_item_message};
 use crate::paging::ALL;
 use crate::{Answer, Call, Engine, Problem, paging};
 
@@ -99,6 +99,20 @@ impl Engine {
             .with_children(content);
         let shown = [items].into_iter().chain(set);
         Ok(Answer::with_payload(ns::PUBSUB, shown))
+    }
+
+    /// A notification with the node's newest item. `None` if there is no item, or if it has expired.
+    pub(crate) async fn last_item_notification(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+    ) -> Result<Option<Element>, Problem> {
+        let service = call.service.as_str();
+        let newest = self.storage.pubsub_items(service, &node.name, 1).await?;
+        let item = newest
+            .first()
+            .filter(|item| !has_expired(node, item.at, call.now));
+        Ok(item.map(|item| last_item_message(call.service, &(call.token)(), node, item)))
     }
 }
 

@@ -22,8 +22,7 @@ use eider_xmpp::ns;
 use crate::collections::{CHILDREN, COLLECTION, Hierarchy};
 use crate::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
 use crate::dispatch::{Node, checked_name, stored};
-use crate::items::has_expired;
-use crate::notify::{event_message, last_item_message, message, push_notice, queued};
+use crate::notify::{event_message, message, push_notice, queued};
 use crate::publish::retention;
 use crate::{Answer, Call, Engine, Problem, fan_out, form};
 
@@ -218,19 +217,11 @@ impl Engine {
         if !opened || node.config.send_last_published_item != SendLast::OnSubAndPresence {
             return Ok(());
         }
-        let newest = self
-            .storage
-            .pubsub_items(call.service.as_str(), &node.name, 1)
-            .await?;
-        let Some(item) = newest
-            .first()
-            .filter(|item| !has_expired(node, item.at, call.now))
-        else {
+        let Some(notification) = self.last_item_notification(call, node).await? else {
             return Ok(());
         };
         let mut to = self.recipients(call, node).await?.all();
         to.retain(|jid| jid.bare() != *call.service);
-        let notification = last_item_message(call.service, &(call.token)(), node, item);
         push_notice(answer, to, notification);
         Ok(())
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::SubscriptionState;
 use crate::config::{SendLast, words};
 use crate::dispatch::{Node, relation};
-use crate::notify::{event_message, last_item_message, push_notice};
+use crate::notify::{event_message, push_notice};
 use crate::{Answer, Call, Engine, Problem, form};
 
 words! {
@@ -395,15 +395,7 @@ impl Engine {
         if node.config.send_last_published_item == SendLast::Never || !node.config.persist_items {
             return Ok(());
         }
-        let newest = self
-            .storage
-            .pubsub_items(call.service.as_str(), &node.name, 1)
-            .await?;
-        let newest = newest.first();
-        if let Some(item) =
-            newest.filter(|item| !crate::items::has_expired(node, item.at, call.now))
-        {
-            let message = last_item_message(call.service, &(call.token)(), node, item);
+        if let Some(message) = self.last_item_notification(call, node).await? {
             push_notice(answer, to, message);
         }
         Ok(())
