@@ -9,7 +9,7 @@ use crate::entry::{Proposal, Registration};
 use crate::ids::{Incarnation, MemberId};
 use crate::log::{Entry, LogId, Vote};
 
-/// What a connection carries. Each class has its own connection, so that requests of different classes do not delay each other.
+/// A class of traffic. Each has its own connection, so that requests of different classes do not delay each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConnectionClass {
     /// Consensus, in order.

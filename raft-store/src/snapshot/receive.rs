@@ -141,7 +141,7 @@ impl Drop for Incoming {
 
 type ResultSender = oneshot::Sender<Result<Received, Error>>;
 
-/// What the job does in its next step.
+/// The job's next step.
 enum Step {
     Create,
     NextRequest,

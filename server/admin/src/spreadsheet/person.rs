@@ -8,7 +8,7 @@ use super::former::LegacyRow;
 use super::table::Row;
 use super::{value, workbook};
 
-/// What a spreadsheet puts in place of a password that it took for a date or a formula. Passwords get only this check, because
+/// The values that replace a password if a spreadsheet takes it for a date or a formula. Passwords get only this check, because
 /// `value`, which cleans the other cells, would reject some valid passwords and change others.
 const DAMAGED_PASSWORDS: [&str; 5] = [workbook::DATE, "#DIV/0!", "#NAME?", "#REF!", "#VALUE!"];
 
