@@ -156,16 +156,16 @@ pub struct Sessions {
 
 impl Default for Sessions {
     fn default() -> Sessions {
-        Sessions::new(Arc::default(), Peers::default())
+        Sessions::new(Peers::default())
     }
 }
 
 impl Sessions {
-    /// Creates an empty registry. Logins check `revocations` when they bind.
-    pub fn new(revocations: Arc<Revocations>, peers: Peers) -> Sessions {
+    /// Creates an empty registry.
+    pub fn new(peers: Peers) -> Sessions {
         let shards = (0..SHARDS).map(|_| Mutex::default()).collect();
         Sessions {
-            revocations,
+            revocations: Arc::default(),
             peers,
             hooks: Hooks::default(),
             remote_sessions: RemoteSessions::default(),

@@ -309,7 +309,7 @@ async fn build_extension_parts(
 ) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
     let (config, storage, peers) = (deps.config.clone(), &deps.storage, &deps.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
-    let mut sessions = Sessions::new(Arc::default(), peers.clone());
+    let mut sessions = Sessions::new(peers.clone());
     // The function with which hooks send messages from a host to a JID.
     let courier = eider_admin::hook_messages::courier(deps.answers.clone());
     sessions.hooks = Hooks::start(
