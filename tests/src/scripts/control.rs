@@ -4,12 +4,9 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
-use eider_admin::operations::Request;
-use eider_admin::operations::cluster::ClusterHomes;
-use eider_admin::operations::users::UserAdd;
-use eider_admin::protocol::{NameHome, Password, Reply};
-use eider_admin::socket::ControlClient;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
 
 use crate::harness::{Kind, Server};
 
@@ -17,16 +14,22 @@ fn socket(server: &Server) -> PathBuf {
     eider_config::control_socket(&server.directory.join("data"))
 }
 
-async fn request(server: &Server, request: &Request) -> Result<Value> {
-    let asking = ControlClient::start(&socket(server), request).await?;
-    let mut asking = asking.context("the server is not running")?;
-    loop {
-        match asking.next().await?.context("the server has exited")? {
-            Reply::Done { result } => return Ok(result),
-            Reply::Failed { failure } => bail!("{request:?}: {failure:?}"),
-            Reply::Progress { .. } | Reply::Event { .. } => {}
+/// Sends plain JSON. With the server's own types, each edit of the server would compile all test tools again.
+async fn request(server: &Server, request: Value) -> Result<Value> {
+    let connected = UnixStream::connect(socket(server)).await;
+    let mut stream = connected.context("the server is not running")?;
+    stream.write_all(format!("{request}\n").as_bytes()).await?;
+
+    let mut lines = BufReader::new(stream).lines();
+    while let Some(line) = lines.next_line().await? {
+        let mut reply: Value = serde_json::from_str(&line)?;
+        match reply["reply"].as_str() {
+            Some("done") => return Ok(reply["result"].take()),
+            Some("failed") => bail!("{request}: {}", reply["failure"]),
+            _ => {}
         }
     }
+    bail!("the server has exited")
 }
 
 /// Creates accounts that all have the same password.
@@ -37,16 +40,16 @@ pub async fn add_accounts(server: &Server, users: &[String], password: &str) -> 
     }
     for user in users {
         let account = format!("{user}@{}", server.domain);
-        let password = Password(password.to_owned());
-        let password = Some(password);
-        request(server, &Request::new(UserAdd { account, password })).await?;
+        let add = json!({ "request": "user-add", "account": account, "password": password });
+        request(server, add).await?;
     }
     Ok(())
 }
 
 /// The id of the member that is the home of each of these bare JIDs.
 pub async fn homes(member: &Server, names: Vec<String>) -> Result<Vec<Option<String>>> {
-    let homes = request(member, &Request::new(ClusterHomes { names })).await?;
-    let homes: Vec<NameHome> = serde_json::from_value(homes)?;
-    Ok(homes.into_iter().map(|home| home.member).collect())
+    let query = json!({ "request": "cluster-homes", "names": names });
+    let homes: Vec<Value> = serde_json::from_value(request(member, query).await?)?;
+    let member_of = |home: &Value| home["member"].as_str().map(str::to_owned);
+    Ok(homes.iter().map(member_of).collect())
 }
