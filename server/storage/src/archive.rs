@@ -1,12 +1,11 @@
 //! XEP-0313: the message archive and delivery debts. XEP-0431: full-text search.
 //!
-//! An *owner* is an account or a room. Each owner of a message has one row, which refers to the shared stanza or contains a
-//! compressed copy ([`Commit::is_compact`]). A row's key is its *position*: an owner's positions increase in commit order, and are
-//! never reused, even after deletions. The server derives the public stanza-id from the owner and the position.
+//! Each owner of a message has one row, which refers to the shared stanza or contains a compressed copy ([`Commit::is_compact`]).
+//! A row's key is its position: an owner's positions increase in commit order, and are never reused, even after deletions. The
+//! server derives the public stanza-id from the owner and the position.
 //!
-//! A *debt* is a message that must still be delivered to its owner: a row with [`RowFlags::debt`] that the account's [`Watermark`],
-//! its record of acknowledged positions, does not cover. A debt is *paid* once it is acknowledged. Rows that are not archived exist
-//! only for delivery, and [`Archive::archive_forget_paid`] deletes them afterwards.
+//! A row is a debt if it has [`RowFlags::debt`] and the account's [`Watermark`] does not cover it. Rows that are not archived
+//! exist only for delivery, and [`Archive::archive_forget_paid`] deletes them once they are paid.
 
 use async_trait::async_trait;
 use bytes::Bytes;

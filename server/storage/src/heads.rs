@@ -1,5 +1,5 @@
-//! A cache of the *head* of each archive: the position and time of its newest row. An archive belongs to an *owner*, which is an
-//! account or a room. The single writer maintains the cache, so that a commit needs no read.
+//! A cache of the position and time of each archive's newest row. The single writer maintains the cache, so that a commit needs
+//! no read.
 //!
 //! There is no index on time, so a search by time works on positions, and needs times that do not decrease with the position. If
 //! the clock goes back a little, a new row therefore gets the time of the previous one. If it is set back further, new rows

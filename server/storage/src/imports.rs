@@ -1,5 +1,5 @@
-//! Records of an import from another server: the original ids of messages, and a digest (a *mark*) of every other imported value.
-//! An import can be repeated, and each run is a *pass*. The marks show a later pass what has changed.
+//! Records of an import from another server: the original ids of messages, and a mark for every other imported value. The marks
+//! show a later pass what has changed.
 
 use async_trait::async_trait;
 

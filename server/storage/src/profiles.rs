@@ -1,8 +1,7 @@
 //! Profiles, which administrators and account sources give to accounts, and the search for accounts by the words of their names.
 //!
 //! A display name is *assigned* unless the user has chosen it. The column `name_key` is the same for assigned names that look
-//! alike. It is empty for other profiles, and NULL if an older version stored the name. An account is *due* while a change
-//! of its profile or groups still has to be applied.
+//! alike. It is empty for other profiles, and NULL if an older version stored the name.
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};

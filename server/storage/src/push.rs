@@ -1,5 +1,5 @@
-//! XEP-0357: the devices that accounts have registered for push notifications. A *marker* ([`PushDue`]) records that a
-//! notification may still have to be sent to a device, so that a crash does not lose it.
+//! XEP-0357: the devices that accounts have registered for push notifications. A marker ([`PushDue`]) keeps a crash from losing a
+//! notification.
 
 use async_trait::async_trait;
 

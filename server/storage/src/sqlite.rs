@@ -54,8 +54,7 @@ pub(crate) struct Sqlite {
     login: Readers,
     /// Pages of the archive, which may be slow.
     archive: Readers,
-    /// The outcomes of archive commits whose callers have timed out, by *ticket*: the number that each commit gets. It is
-    /// unrelated to the ledger of delivery debts.
+    /// The outcomes of archive commits whose callers have timed out, by ticket. It is unrelated to the ledger of delivery debts.
     ledger: Arc<Mutex<CommitLedger>>,
     next_ticket: AtomicU64,
 }

@@ -1,6 +1,5 @@
-//! Spam limits: counts the *strangers* (recipients who are not contacts) that accounts without full trust write to. The counts
-//! are in the database, so that they apply to a whole cluster, survive restarts, and show an administrator whom a spammer has
-//! reached.
+//! Spam limits: counts the strangers that accounts without full trust write to. The counts are in the database, so that they
+//! apply to a whole cluster, survive restarts, and show an administrator whom a spammer has reached.
 //!
 //! An account is *new* for a configured period, and *ordinary* afterwards. In the SQL, `state = 2` is `REACHED_AS_NEW`, and a
 //! roster `subscription` other than 0 means that the stranger has become a contact.

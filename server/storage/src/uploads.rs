@@ -1,7 +1,7 @@
 //! XEP-0363: records of uploaded files, with their owners and expiry times. The contents are not stored in the database.
 //!
-//! An upload *slot* is the permission to upload one file, and is unrelated to a cluster's slots. If an account exceeds its quota,
-//! its oldest message and ephemeral files are *evicted*: they expire at once, and maintenance deletes them later.
+//! If an account exceeds its quota, its oldest message and ephemeral files are *evicted*: they expire at once, and maintenance
+//! deletes them later.
 
 use async_trait::async_trait;
 

@@ -1,7 +1,7 @@
 //! The transactions that change a shared group. In their statements, `$1` is the host and `$2` the name of the group.
 //!
-//! An account is *due* until the changes to its groups, which `group_account.changed` counts, have been applied to it. A *viewer*
-//! is a group whose members see this one. The viewer with the empty name stands for all accounts of the host.
+//! `group_account.changed` counts the changes to an account's groups, and the account is due until they have been applied to it.
+//! A *viewer* is a group whose members see this one. The viewer with the empty name stands for all accounts of the host.
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,8 @@
 //! Accounts on PostgreSQL.
 //!
-//! An account *owns* an archive, whose rows are numbered by *position*. Its row in `archive_owner` has its watermark, which says
-//! which messages its clients have acknowledged. Archive rows can share one row of `message`, whose `owners` counts them. A
-//! `Lease` is a connection borrowed from a pool. `events` are events for hooks, which are stored in the same transaction as their
-//! change.
+//! An account's row in `archive_owner` has its watermark. Archive rows can share one row of `message`, whose `owners` counts
+//! them. A `Lease` is a connection borrowed from a pool. `events` are events for hooks, which are stored in the same transaction
+//! as their change.
 //!
 //! An account is removed in two stages, because its archive may be too large for one transaction. `remove` deletes the account
 //! and its small data, and adds its id to `removed_account`. `remove_step` then deletes the rest in batches. If that is

@@ -1,13 +1,13 @@
-//! XEP-0313: the message archive on PostgreSQL. An *owner* is an account or a room, and a *position* numbers its rows.
+//! XEP-0313: the message archive on PostgreSQL.
 //!
-//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. The owner's
-//! *watermark* records the debts that clients have acknowledged, or *paid*: all up to `acked_up_to`, and the ranges in
-//! `acked_above`. The SQL function `archive_scan(owner, after, before, is_backward, limit, flags)` reads the rows that have those
-//! flags, and `archive_newest(owner)` the newest row.
+//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. Debts are paid
+//! up to the watermark `acked_up_to`, and in the ranges of `acked_above`. The SQL function
+//! `archive_scan(owner, after, before, is_backward, limit, flags)` reads the rows that have those flags, and
+//! `archive_newest(owner)` the newest row.
 //!
-//! An owner's *placement* (`archive_placement`) records which of its older rows have *moved* to an archive database.
-//! `read_archive` reads from both databases, and its `Source` chooses the servers. `Primaries` never uses the read replica,
-//! `Replica` uses it if it is up to date, and `Available` in addition returns only the recent rows if the archive database fails.
+//! An owner's older rows may have moved to an archive database. `read_archive` reads from both databases, and its `Source`
+//! chooses the servers. `Primaries` never uses the read replica, `Replica` uses it if it is up to date, and `Available` in
+//! addition returns only the recent rows if the archive database fails.
 //!
 //! A `Lease` is a connection borrowed from a pool. The pool `login` serves all small queries, and `console` the long operations.
 //! `begin_upkeep` starts a transaction on `console`, and `end` commits it or, after an error, rolls it back.

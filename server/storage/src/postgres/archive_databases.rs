@@ -1,15 +1,14 @@
-//! Archive databases: additional PostgreSQL databases that hold the older archive rows of each *owner* (an account or a room).
+//! Archive databases: additional PostgreSQL databases that hold the older archive rows of each owner.
 //!
-//! An owner's *placement*, a row of `archive_placement` in the main database, says where its rows are, and when it is next *due*
-//! for work by the *mover*, a background task. No transaction spans two databases: the mover adds rows to the owner's *copy* in
-//! an archive database, waits for a *grace time*, verifies the copy, and only then deletes the originals.
-//! `docs/internals/archive.md` explains why each step can be interrupted. This file keeps the list of the databases, and has the
-//! operator's commands.
+//! An owner's placement (`archive_placement`) says where its rows are, and when it is next due for work by the mover. No
+//! transaction spans two databases: the mover adds rows to the owner's copy in an archive database, waits for the grace time,
+//! verifies the copy, and only then deletes the originals. `docs/internals/archive.md` explains why each step can be interrupted.
+//! This file keeps the list of the databases, and has the operator's commands.
 //!
-//! A placement names the owner's `database`, and while that one is being emptied (*drained*), the `next_database`. Rows are
-//! numbered by *position*. Those up to `deleted_up_to` have expired, and the later ones up to `moved_up_to` are only in the
-//! archive database. `is_missing` means that the mover has found that the copy lacks some of them. `due_at` is a time in
-//! microseconds, or 0 or less for work that must be done as soon as possible.
+//! A placement names the owner's `database`, and while that one is being emptied (*drained*), the `next_database`. The rows up to
+//! the position `deleted_up_to` have expired, and the later ones up to `moved_up_to` are only in the archive database.
+//! `is_missing` means that the mover has found that the copy lacks some of them. `due_at` is a time in microseconds, or 0 or less
+//! for work that must be done as soon as possible.
 //!
 //! In the archive database, a row of `archive_copy` records how far the owner's copy reaches (`copied_up_to`). Both sides store
 //! `assigned_at`, the time when the owner was assigned to the database, which tells this copy from an earlier one. The main

@@ -1,8 +1,8 @@
 //! Archive queries on PostgreSQL: pages of messages, and debts (messages that no client has acknowledged yet).
 //!
-//! An *owner* is an account or a room, and a *position* numbers its rows. In the column `flags`, 1 means that a row is archived
-//! (visible to queries), and 2 that it is a delivery debt. The flag 2 is not enough to tell an open debt: the owner's *watermark*
-//! says which positions are acknowledged, namely all up to `acked_up_to`, and the ranges in `acked_above`.
+//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. The flag 2 is
+//! not enough to tell an open debt: the owner's watermark says which positions are acknowledged, namely all up to `acked_up_to`,
+//! and the ranges in `acked_above`.
 //!
 //! The table is partitioned. The SQL function `archive_scan` reads an owner's rows in order, and opens only the partitions that
 //! have them. A `Scan` holds its arguments, and `Scan::statement` runs a query on its rows, as the table `scanned`. That takes

@@ -1,8 +1,7 @@
 //! Calls the SQL function `archive_scan`, which reads an owner's rows in order and opens only the partitions that have them.
 //!
-//! An *owner* is an account or a room, and a row's *position* (`pos`) is its place in the owner's archive. The archive table is
-//! partitioned by month. The positions of two months can overlap, for example after the clock was set back, so the function may
-//! return too many rows, and out of order. Each statement therefore sorts and limits its result again.
+//! The archive table is partitioned by month. The positions of two months can overlap, for example after the clock was set back,
+//! so the function may return too many rows, and out of order. Each statement therefore sorts and limits its result again.
 
 use sqlx::AssertSqlSafe;
 
@@ -14,9 +13,8 @@ use crate::{AccountId, ArchiveFilter, Direction, Error, Position, RowFlags, Time
 /// SQL for the watermark encoded in the newest row of `o.owner`, or NULL. The enclosing query must name its `archive_owner` table
 /// `o`.
 ///
-/// The *watermark* is the position up to which the account's clients have acknowledged everything. The lowest three bits of
-/// `flags` are the row's flags. The bits above them hold the distance from the row's position back to the watermark, or 0 if that
-/// is unknown or too large. A new row thus records the watermark without another write.
+/// The lowest three bits of `flags` are the row's flags. The bits above them hold the distance from the row's position back to
+/// the watermark, or 0 if that is unknown or too large. A new row thus records the watermark without another write.
 macro_rules! newest_row_watermark {
     () => {
         "(SELECT n.pos - nullif(n.flags >> 3, 0) FROM archive_newest(o.owner) n)"
@@ -47,8 +45,8 @@ pub(super) struct Scan<'s> {
     pub mask: i16,
     /// If set, only the rows at these positions can match.
     pub only: Option<Vec<i64>>,
-    /// The search terms that a row must have. Only *compact* rows can match: they hold their stanza and its words themselves,
-    /// while other rows refer to shared tables.
+    /// The search terms that a row must have. Only compact rows can match, because they hold their stanza and its words
+    /// themselves.
     pub terms: Option<&'s SearchTerms>,
 }
 

@@ -1,13 +1,12 @@
 //! XEP-0431: full-text search on PostgreSQL.
 //!
-//! An archive belongs to an *owner*, an account or a room, and its rows are numbered by *position*. It can mix two formats of
-//! rows, so a search looks in both and merges the positions. A *shared* row refers to a stanza in the table `message`, whose
-//! words PostgreSQL indexes in `message_text`. A *compact* row contains its own stanza and words.
+//! An archive can mix compact and shared rows, so a search looks in both and merges the positions. A *shared* row refers to a
+//! stanza in the table `message`, whose words PostgreSQL indexes in `message_text`.
 //!
-//! Compact rows are found through `archive_words`. Each of its rows is a *block*: the 16-bit word hashes of one owner's rows
-//! above `after_pos` and up to `last_pos`. Its hashes are empty if those rows have no words, and null if they are unknown. Hashes
-//! can collide, so a block yields only *candidates*, whose words are then checked. Blocks are written in the background, so all
-//! rows above the last block are candidates too, as are those of a block with unknown hashes.
+//! Compact rows are found through the blocks in `archive_words`, whose word hashes have 16 bits. A block's hashes are empty if
+//! its rows have no words, and null if they are unknown. Hashes can collide, so a block yields only *candidates*, whose words are
+//! then checked. Blocks are written in the background, so all rows above the last block are candidates too, as are those of a
+//! block with unknown hashes.
 //!
 //! A `Scan` has the query's owner, filter, direction and limit. Its `low` and `high` are exclusive bounds for the positions. Its
 //! `only`, if set, lists the positions that may be returned.

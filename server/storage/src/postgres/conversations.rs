@@ -1,9 +1,7 @@
 //! Conversation lists on PostgreSQL: reads the newest messages of many conversations at once, and stores each account's cached
 //! list.
 //!
-//! An archive's *owner* is an account or a room, and a *position* numbers its rows. A `Window` selects the newest rows of one
-//! archive between two exclusive positions, optionally only those with one peer. An archive's *head* is the few values that
-//! change when it gains or loses rows.
+//! A `Window` selects the newest rows of one archive between two exclusive positions, optionally only those with one peer.
 //!
 //! The table `archive` has a partition for each month. The months before `closed_below` are *closed*: `archive_span` has each
 //! owner's range of positions in them, for each peer and, under the empty peer, in total. Older rows can also have left this

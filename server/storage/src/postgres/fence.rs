@@ -1,5 +1,4 @@
-//! Fencing: stops a cluster member that was declared dead from writing to the database. A *run* is one process of a member, from
-//! its start to its exit.
+//! Fencing: stops a cluster member that was declared dead from writing to the database.
 //!
 //! Each connection that may write first takes a shared advisory lock for its run. Its next statement checks whether the run is
 //! marked dead in the table `member_fence`. To fence a run, another member commits the mark and then terminates connections until

@@ -1,13 +1,11 @@
-//! The records of an import from another server, on PostgreSQL. An import can be repeated, and each run is a *pass*. The records
-//! belong to an *owner*, which is an account or a room.
+//! The records of an import from another server, on PostgreSQL.
 //!
-//! Imported *history* (archived messages) bypasses the archive writer, so that it does not delay live messages. Archive rows are
-//! numbered by *position*. History has its own range, from `FIRST_IMPORTED` to `LAST_IMPORTED`, which is below the owner's live
-//! rows. `imported_owner` has the owner's next free position in that range. `imported_id` maps the id that each message had on
-//! the old server to its position, so that a later pass does not import it again.
+//! Imported *history* (archived messages) bypasses the archive writer, so that it does not delay live messages. History has its
+//! own range of positions, from `FIRST_IMPORTED` to `LAST_IMPORTED`, which is below the owner's live rows. `imported_owner` has
+//! the owner's next free position in that range. `imported_id` maps the id that each message had on the old server to its
+//! position, so that a later pass does not import it again.
 //!
-//! Every other imported value has a *mark* in `imported_mark`: a digest, which shows a later pass whether the value has changed.
-//! A mark also names the pass that last wrote it. It is *stale* if the current pass has not written it.
+//! Every other imported value has a mark in `imported_mark`. It shows a later pass whether the value has changed.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;

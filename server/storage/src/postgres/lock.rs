@@ -1,9 +1,8 @@
 //! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends.
 //!
 //! There are two kinds. Most locks have two 32-bit keys: `CLASS`, and a number that the functions here call `lock`. The lock of a
-//! *run*, which is one process lifetime of a member, has a single 64-bit `key` instead. Every connection through which the run
-//! may write holds that lock in shared mode. Once the run is declared dead, another member can thus find those connections and
-//! terminate them (see `fence`).
+//! run has a single 64-bit `key` instead. Every connection through which the run may write holds that lock in shared mode. Once
+//! the run is declared dead, another member can thus find those connections and terminate them (see `fence`).
 //!
 //! The view `pg_locks` shows both kinds in the unsigned 32-bit columns `classid` and `objid`, which hold the two keys, or the
 //! upper and lower half of the single key. `objsubid` is 2 for the first kind and 1 for the second. The mask 4294967295 in the

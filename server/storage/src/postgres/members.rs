@@ -1,5 +1,5 @@
-//! The additional data that the members of a cluster store in their shared database. A *run* is one process lifetime of a member.
-//! *Fencing* a run makes the database refuse its writes; the code also says that it is *killed* or declared *dead*.
+//! The additional data that the members of a cluster store in their shared database. The code also calls a fenced run killed or
+//! dead.
 //!
 //! The *database lock* keeps clusters and standalone servers apart: a standalone server holds it exclusively, and members share
 //! it. Every connection whose `Setup` has a `Membership` takes the shared lock. The connections here belong to no run
@@ -38,8 +38,8 @@ const META_PAGE_ROWS: i64 = 100;
 /// The schema of 0.2.0, the oldest version that can run beside this one.
 const OLDEST_RUNNING_SCHEMA: i64 = 39;
 
-/// The cluster's records in PostgreSQL: its live runs, its members' addresses, and the *founding record*, which names the cluster
-/// and the member that may create (*found*) it.
+/// The cluster's records in PostgreSQL: its live runs, its members' addresses, and the founding record. That record also names
+/// the member that may create (*found*) the cluster.
 ///
 /// Every call returns within the configured deadline, and until then reconnects and retries if that is safe. While this value
 /// exists, no standalone server can take the database. A failover to a standby that was not synchronous may lose the newest

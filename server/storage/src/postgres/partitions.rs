@@ -3,7 +3,7 @@
 //! A *span* (a row of `archive_span`) is the range of positions that an owner has in one month, in total or with one peer. A past
 //! month is *closed* once its spans are recorded. Reads then open its partition only if a span matches. In the single row of
 //! `archive_months`, the months before `closed_below` are closed, and a trigger updates the spans of those before
-//! `tracked_below`. An *owner* is an account or a room, and a month is numbered year * 12 + month, from 0.
+//! `tracked_below`. A month is numbered year * 12 + month, from 0.
 
 use std::time::Duration;
 

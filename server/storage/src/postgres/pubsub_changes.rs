@@ -1,8 +1,7 @@
 //! Changes to pubsub nodes on PostgreSQL. Each runs in its caller's transaction.
 //!
-//! A node's items and queued notifications (*events*) are numbered from one sequence, by the SQL function `pubsub_next_seq`. A
-//! *floor* is a number up to which the node has no events, so that reading its queue can start there. A floor of 0 is always
-//! valid.
+//! A node's items and events are numbered from one sequence, by the SQL function `pubsub_next_seq`. A read of the node's queue
+//! can start above its floor (`pubsub_floors.rs`). A floor of 0 is always valid.
 //!
 //! Normally `item_seq` in the node's row is the last number used, and triggers keep the size of its items in `bytes`. But while a
 //! backup's snapshot is open, each read of the row must pass all of its old versions. So a *busy* node, which has used 100

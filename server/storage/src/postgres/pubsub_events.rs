@@ -1,12 +1,12 @@
 //! Pending pubsub notifications on PostgreSQL.
 //!
-//! Each node has a queue of *events* in `pubsub_event`, whose key is the node's id and the event's number, `seq`. An event is
-//! sent to the subscribers page by page, and then deleted. The column `told` records how far that has got, in the pubsub engine's
+//! Each node has a queue of events in `pubsub_event`, whose key is the node's id and the event's number, `seq`. An event is sent
+//! to the subscribers page by page, and then deleted. The column `told` records how far that has got, in the pubsub engine's
 //! format. A subscription gets only the events with numbers above its `since`, and so none that were queued before it existed.
 //!
 //! PostgreSQL keeps deleted rows while an older snapshot is open, which during a backup can be hours. To skip them, reads start
-//! above a node's *floor*, a number up to which it has no events. 0 is always a valid floor. `pubsub_pending_nodes` learns higher
-//! ones, and `pubsub_floors` caches them briefly for a limited number of nodes.
+//! above a node's floor. 0 is always a valid floor. `pubsub_pending_nodes` learns higher ones, and `pubsub_floors` caches them
+//! briefly for a limited number of nodes.
 //!
 //! A deleted node stays until its queue is empty. Its service is changed to `SERVICE/ID`, which frees its name for a new node.
 

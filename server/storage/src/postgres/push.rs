@@ -1,4 +1,4 @@
-//! XEP-0357 on PostgreSQL: push registrations, and *markers*, which record that a device may still need a notification.
+//! XEP-0357 on PostgreSQL: push registrations and markers.
 
 use async_trait::async_trait;
 

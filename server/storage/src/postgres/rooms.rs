@@ -1,7 +1,7 @@
 //! Rooms on PostgreSQL.
 //!
-//! A room owns an archive as an account does, so its id is an `AccountId`. Its messages are numbered by *position*. When the room
-//! is destroyed, `removed_account` queues its archive for deletion, and `room_gone` can reserve its name.
+//! A room owns an archive as an account does, so its id is an `AccountId`. When the room is destroyed, `removed_account` queues
+//! its archive for deletion, and `room_gone` can reserve its name.
 //!
 //! `room_affiliation` has a row for each JID with an affiliation, a reserved nickname, hats or a MUC/Sub subscription. `since` is
 //! the archive's last position when the JID became a member or a subscriber. `nodes` has a bit for each subscribed kind of event,

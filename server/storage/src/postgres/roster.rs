@@ -51,7 +51,7 @@ async fn find(
     row.as_ref().map(item).transpose()
 }
 
-/// The roster's version, and its *floor*: the oldest version from which all changes are still known.
+/// The roster's version, and its floor.
 async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), Error> {
     let sql = "SELECT roster_version, roster_floor FROM account WHERE id = $1";
     let row = lease.optional(sqlx::query(sql).bind(account.0)).await?;

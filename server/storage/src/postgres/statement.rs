@@ -1,11 +1,11 @@
 //! Builds one SQL statement for a whole archive batch: a chain of `WITH` clauses over binary arrays. It contains only the
 //! clauses that the batch needs.
 //!
-//! The table `archive` has one row for each message and *owner* (an account or a room). The row's stanza is stored in one of
-//! three ways. A *shared* stanza is a row of the table `message`, to which the rows of all its owners refer, and its search
-//! words are in `message_text`. If an owner's version differs from the shared one, the row has it in `own_bytes`. A *compact*
-//! row also uses `own_bytes`, but for a compressed copy, and has `unpacked_size` and its own search `words`.
-//! `Commit::is_compact` selects compact rows instead of shared stanzas.
+//! The table `archive` has one row for each message and owner. The row's stanza is stored in one of three ways. A *shared* stanza
+//! is a row of the table `message`, to which the rows of all its owners refer, and its search words are in `message_text`. If an
+//! owner's version differs from the shared one, the row has it in `own_bytes`. A compact row also uses `own_bytes`, but for a
+//! compressed copy, and has `unpacked_size` and its own search `words`. `Commit::is_compact` selects compact rows instead of
+//! shared stanzas.
 //!
 //! `archive` and `message` are partitioned by `month`. All rows of a batch get the same month, normally that of its newest row,
 //! so a row and its shared stanza are always in the same month.

@@ -1,4 +1,4 @@
-//! Spam limits on PostgreSQL: counts each *approach*, an account's attempt to write to a *stranger* (a non-contact).
+//! Spam limits on PostgreSQL: counts each *approach*, an account's attempt to write to a stranger.
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;

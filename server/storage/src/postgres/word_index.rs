@@ -4,10 +4,8 @@
 //! Blocks are written in the background, so a commit updates no search index. The index only lets a search skip rows: rows above
 //! the last block, and those of a block without hashes, are read directly. A job that is lost therefore costs only time.
 //!
-//! An *owner* is an account or a room, whose rows are numbered by *position*. A *tombstone* replaces a retracted message. A block
-//! covers the positions above `after_pos` up to `last_pos`. Its `hashes` are empty if no row has words, and NULL if they were
-//! cleared. The SQL function `archive_scan(owner, low, high, is_backward, limit)` returns the rows between two exclusive
-//! positions.
+//! A block's `hashes` are empty if no row has words, and NULL if they were cleared. The SQL function
+//! `archive_scan(owner, low, high, is_backward, limit)` returns the rows between two exclusive positions.
 
 use std::sync::Arc;
 

@@ -2,10 +2,7 @@
 //! continues, and `note_compact` and `record_clock_step` store what readers must know about the new rows. After a commit whose
 //! outcome is unknown, `is_stored` finds out whether it succeeded.
 //!
-//! An *owner* is an account or a room, whose archive rows are numbered by *position*. Its *head* is the position and time of its
-//! newest row, and its *watermark* (`acked_up_to`) is the position up to which its clients have acknowledged everything. A
-//! *compact* row contains its own stanza, instead of referring to the table `message`. The search index of compact rows consists
-//! of *blocks*: each row of `archive_words` has the word hashes of an owner's rows above `after_pos`, up to `last_pos`.
+//! An owner's watermark is stored in `acked_up_to`, and the blocks of its search index in `archive_words`.
 //!
 //! Two statements call `set_config('synchronous_commit', 'off', true)`, so that they do not wait for the disk. That is safe,
 //! because the commit of the rows that depend on them comes later in the WAL, and flushes them too. The setting lasts until the

@@ -1,8 +1,7 @@
 //! XEP-0313: the message archive on SQLite.
 //!
-//! An *owner* is an account or a room, whose rows are numbered by *position*. `pos_floor` keeps the positions of deleted rows
-//! from being reused. The bits of `flags` are 1 (visible to archive queries), 2 (a delivery debt) and 4 (sent by the owner). A
-//! debt is *paid* once it is acknowledged. A row without bit 1 exists only for delivery, and is deleted when it is paid.
+//! `pos_floor` keeps the positions of deleted rows from being reused. The bits of `flags` are 1 (visible to archive queries), 2
+//! (a delivery debt) and 4 (sent by the owner). A row without bit 1 exists only for delivery, and is deleted when it is paid.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,13 +1,11 @@
 //! Writes one archive batch in one transaction, with cached statements. Each owner's newest position is cached in memory.
 //!
-//! An *owner* is an account or a room, whose rows in `archive` are numbered by *position*. A row refers to a shared row of
-//! `message`, or has the stanza in `own_bytes`. A *tombstone* replaces a retracted message. The words of a message go to
+//! A row of `archive` refers to a shared row of `message`, or has the stanza in `own_bytes`. The words of a message go to
 //! `message_text`, and later to the full-text index `message_words`; `words_head` has the id of the last indexed message.
 //!
-//! An account's *watermark* is the position up to which its clients have acknowledged everything. It is stored in two places, and
-//! the higher value counts. One is `acked_up_to` in `archive_owner`. The other is the account's newest row, whose `flags` have
-//! the distance from the row back to the watermark above their lowest three bits. A message thus records its owner's watermark
-//! without a separate write.
+//! An account's watermark is stored in two places, and the higher value counts. One is `acked_up_to` in `archive_owner`. The
+//! other is the account's newest row, whose `flags` have the distance from the row back to the watermark above their lowest three
+//! bits. A message thus records its owner's watermark without a separate write.
 
 use rusqlite::{CachedStatement, Connection, Transaction, TransactionBehavior, params};
 
@@ -99,8 +97,8 @@ fn write_tombstone(connection: &Connection, tombstone: &Tombstone) -> Result<(),
     }
 }
 
-/// Clears the hashes of the search index block that covers a row, so that the row's words are not kept. A *block* has the word
-/// hashes of a range of rows with their own bytes. Only an archive copied from PostgreSQL has such blocks.
+/// Clears the hashes of the search index block that covers a row, so that the row's words are not kept. Only an archive copied
+/// from PostgreSQL has such blocks.
 fn forget_hashes(connection: &Connection, owner: AccountId, pos: Position) -> Result<(), Error> {
     let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = ?1 AND last_pos >= ?2 AND length(hashes) > 0
                AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = ?1 AND after_pos < ?2)";
@@ -137,7 +135,7 @@ fn assign_positions(
     Ok(assignments)
 }
 
-/// Loads the owner's *head*, its newest position and time, or returns `None` if the owner does not exist.
+/// Loads the owner's head, or returns `None` if the owner does not exist.
 ///
 /// This also copies the watermark from the newest row to `archive_owner`. The row is about to stop being the newest, and later
 /// rows may lack the watermark, for example if the owner has been offline since a crash.

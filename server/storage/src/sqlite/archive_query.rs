@@ -1,8 +1,7 @@
 //! Archive queries on SQLite: pages of messages, time ranges and debts (messages that no client has acknowledged yet).
 //!
-//! An *owner* is an account or a room, whose rows are numbered by *position*. Pages contain only rows with `flags & 1`; the
-//! others exist only for delivery. A *compact* row has its own stanza and `words`. Other rows refer to a shared message, whose
-//! words are in `message_text`, and in the full-text index `message_words` up to the id in `words_head`.
+//! Pages contain only rows with `flags & 1`; the others exist only for delivery. Rows that are not compact refer to a shared
+//! message, whose words are in `message_text`, and in the full-text index `message_words` up to the id in `words_head`.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
@@ -292,8 +291,7 @@ pub(super) fn page(
     })
 }
 
-/// Reads the owner's *watermark*: the position up to which its clients have acknowledged all debts (`acked_up_to`), and the
-/// acknowledged ranges above that (`acked_above`).
+/// Reads the owner's watermark (`acked_up_to`), and the acknowledged ranges above that (`acked_above`).
 ///
 /// The position is stored in two places, and the higher one counts. Besides `archive_owner`, each new row can record it in the
 /// upper bits of its `flags`, which saves a write for each message. `newest_row_watermark!` reads it from the newest row.

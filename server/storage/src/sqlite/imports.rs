@@ -1,10 +1,9 @@
 //! The records of an import from another server, on SQLite.
 //!
 //! Imported messages keep their original ids, and get archive positions in a reserved range, below those of later messages. The
-//! *place* of an *owner* (an account or a room) is its next position in that range, with the times that a message there may have.
+//! *place* of an owner is its next position in that range, with the times that a message there may have.
 //!
-//! For any other imported value, a *mark* stores a digest; the owner 0 has those that outlast their account or room. An import
-//! can be repeated in numbered *passes*, and a mark is *stale* if the given pass has not written it.
+//! For any other imported value, a mark stores a digest; the owner 0 has those that outlast their account or room.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};

@@ -1,8 +1,8 @@
 //! Pending pubsub notifications on SQLite.
 //!
-//! A change to a node queues an *event*, a row of `pubsub_event` with the notification. The pubsub service sends a node's events
-//! in order, each to one page of subscribers at a time. After a page it stores its progress in the column `told`, so that it can
-//! continue after a crash. The row is deleted when all subscribers have been notified.
+//! A change to a node queues an event in `pubsub_event`. The pubsub service sends a node's events in order, each to one page of
+//! subscribers at a time. After a page it stores its progress in the column `told`, so that it can continue after a crash. The
+//! row is deleted when all subscribers have been notified.
 //!
 //! A node's counter `item_seq` numbers its items and events. A new subscription stores the counter's value in `since`, and gets
 //! only the events with a higher number.

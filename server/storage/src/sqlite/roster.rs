@@ -48,7 +48,7 @@ fn find(
     optional(connection, &sql, params![account.0, jid], item)?.transpose()
 }
 
-/// The roster's current version, and its *floor*: the oldest version whose later changes are all still known.
+/// The roster's current version, and its floor.
 fn versions(connection: &Connection, account: AccountId) -> Result<(i64, i64), Error> {
     let sql = "SELECT roster_version, roster_floor FROM account WHERE id = ?1";
     Ok(optional(connection, sql, [account.0], |row| {

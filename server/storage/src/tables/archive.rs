@@ -87,7 +87,7 @@ pub(super) const MESSAGE: Table = Table {
     columns: &[("id", Integer), ("owners", Integer), ("bytes", Bytes)],
 };
 
-/// The messages in each archive. A row refers to a shared `message`, or has its stanza in `own_bytes`. On PostgreSQL, a *compact*
+/// The messages in each archive. A row refers to a shared `message`, or has its stanza in `own_bytes`. On PostgreSQL, a compact
 /// row has compressed `own_bytes`, and only such rows use `unpacked_size` and `words`. The bits of `flags` include 1 (visible to
 /// queries), 2 (a delivery debt) and 4 (sent by the owner). `peer` is the other party's bare JID.
 pub(super) const ARCHIVE: Table = Table {

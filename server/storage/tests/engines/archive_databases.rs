@@ -1,9 +1,8 @@
 //! An archive reads the same wherever its rows are: in closed months, in archive databases, or on their way between them.
 //!
-//! A *closed month* is a past partition of the main database. The *mover* copies old rows to archive databases, and deletes the
-//! originals after a *grace time*. *Draining* empties an archive database. `Twins` applies each change to PostgreSQL, and to
-//! SQLite as the reference. It starts with three accounts (*owners* 0 to 2) that have 700, 35 and 35 rows, spread evenly over
-//! seven months. `run_mover` takes the minimum age of rows in days, the grace time, and a limit of steps.
+//! A *closed month* is a past partition of the main database. *Draining* empties an archive database. `Twins` applies each change
+//! to PostgreSQL, and to SQLite as the reference. It starts with three accounts (owners 0 to 2) that have 700, 35 and 35 rows,
+//! spread evenly over seven months. `run_mover` takes the minimum age of rows in days, the grace time, and a limit of steps.
 //!
 //! The months are 31 days apart, the last is at `NOW`, and owner 2 has an undelivered message (`flags & 2`) at position 10.
 //! `configure` takes pairs of a configured name and the database behind it. `retract` takes an owner and a position, and `expire`

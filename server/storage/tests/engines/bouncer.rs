@@ -91,8 +91,7 @@ async fn session_mode_is_as_good_as_a_direct_connection() {
     s.close().await;
 }
 
-/// Fencing makes the database refuse a dead *run* (one process of a cluster member). The pooler reuses connections, but must
-/// not hand that run's connections to the next one.
+/// The pooler reuses connections, but must not hand a fenced run's connections to the next run.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_fenced_behind_a_pooler() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");

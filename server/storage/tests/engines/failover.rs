@@ -114,8 +114,7 @@ async fn a_promotion_is_remembered_until_a_restore_is_accepted() {
     assert_eq!(eider_storage::exists(&config).await, Ok(false));
 }
 
-/// A *run* (one process of a cluster member) that was declared dead before a promotion is still *fenced* afterwards: the
-/// database refuses its writes.
+/// A run that was declared dead before a promotion is still fenced afterwards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_follow_a_promotion() {
     let (mut primary, standby, mut config) = start_pair();

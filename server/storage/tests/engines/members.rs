@@ -1,8 +1,7 @@
 //! Tests several cluster members on one PostgreSQL database, using a role with minimal privileges.
 //!
-//! A *run* is one process of a member. `Members` is a member's handle for the cluster's own tables, and opening it also migrates
-//! the schema. `Members::kill` declares a run dead and *fences* it: the database then refuses its writes. `claim` takes the lock
-//! for writing messages. *Founding* records which cluster owns the database.
+//! `Members` is a member's handle for the cluster's own tables, and opening it also migrates the schema. `Members::kill` declares
+//! a run dead and fences it. `claim` takes the lock for writing messages. *Founding* records which cluster owns the database.
 //!
 //! `OtherClient` is a separate connection that holds a lock until it commits, and `until_blocking(n)` waits until `n` statements
 //! wait for that lock. `VERSION_5` is SQL that takes the schema back to version 5, which lacks the cluster's tables, so that the

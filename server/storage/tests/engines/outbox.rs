@@ -1,6 +1,6 @@
 //! The outbox on PostgreSQL when a commit's response is lost, and while a backup is reading.
 //!
-//! The *outbox* is the queue of messages that a remote server has not confirmed yet. A confirmation *clears* them.
+//! A remote server's confirmation *clears* messages from the outbox.
 
 use std::time::Instant;
 

@@ -1,12 +1,12 @@
-//! Tests the queue of pubsub *events* (pending notifications) on PostgreSQL. While a backup holds a snapshot, PostgreSQL keeps
-//! all deleted rows and old row versions. Two mechanisms keep a busy node from getting ever slower during that time.
+//! Tests the queue of pubsub events on PostgreSQL. While a backup holds a snapshot, PostgreSQL keeps all deleted rows and old row
+//! versions. Two mechanisms keep a busy node from getting ever slower during that time.
 //!
 //! A node numbers its items and events from one counter, `item_seq` in its row. Once it has used 100 numbers, it *reserves*
 //! 10,000 at a time: it advances `item_seq` that far, and counts in another table. That table also takes the changes of the
 //! node's size, so that the node's own row is rarely updated.
 //!
-//! To skip deleted events, a read starts above the node's *floor*: a cached number up to which no event exists. The search for
-//! pending nodes sets the floors, and they expire after a second.
+//! To skip deleted events, a read starts above the node's cached floor. The search for pending nodes sets the floors, and they
+//! expire after a second.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,8 +1,7 @@
 //! Compact rows on PostgreSQL: their search index, backups, and the conversion for a rollback.
 //!
-//! A *compact* archive row contains its own packed stanza and words. The index has one *block* of word hashes for each range of
-//! positions. `fill` stores 1,100 rows, of which 100 are not compact. "The script" is `unpack-archive.sql`, which converts
-//! compact rows to the format of older versions.
+//! `fill` stores 1,100 rows, of which 100 are not compact. "The script" is `unpack-archive.sql`, which converts compact rows to
+//! the format of older versions.
 //!
 //! The rows of a block without hashes are searched directly. `store_tombstone` retracts the row at a position, and `delete_up_to`
 //! deletes rows as retention does. `check_searches` asserts that searches find only rows whose position passes its predicate.

@@ -1,13 +1,10 @@
 //! Applies later changes to archive rows that have been copied to an archive database.
 //!
-//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database, and its *placement* is the main
-//! database's record of where its rows are. *Moved* rows exist only in the copy. The copy can also have later rows, but those are
-//! still read from the main database.
+//! An owner's copy can have rows beyond the moved ones, but those are still read from the main database.
 //!
-//! An *amendment* is a change to one row: a *tombstone*, which replaces a retracted message, or a new *peer*, which is the other
-//! side of the conversation. The SQL function `archive_amend` records it in the main database's table `archive_amendment`. That
-//! table has one entry for each changed row, so a second change is merged into the entry and gives it a new number. Entries are
-//! kept after they have been applied, because an archive database that is restored from a backup needs them again.
+//! The SQL function `archive_amend` records an amendment in the main database's table `archive_amendment`. That table has one
+//! entry for each changed row, so a second change is merged into the entry and gives it a new number. Entries are kept after they
+//! have been applied, because an archive database that is restored from a backup needs them again.
 //!
 //! An owner's amendments have increasing numbers. These are derived from the time, so that none is reused after a restore of the
 //! main database. The placement's `amended` is the number of the last amendment. The copy's `amended`, called `applied` in this

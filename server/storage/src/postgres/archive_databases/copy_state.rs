@@ -1,8 +1,7 @@
 //! Decides whether an archive database has exactly the rows that have moved to it.
 //!
-//! An *owner* is an account or a room. Its *copy* is the set of its rows in an archive database. The *mover*, a background task,
-//! writes the copy and then deletes the originals, which makes the rows *moved*. The main database records this in the owner's
-//! `Placement`: the moved rows are those above `deleted_up_to`, where retention has got to, and up to `moved_up_to`.
+//! The owner's `Placement` says which rows have moved: those above `deleted_up_to`, where retention has got to, and up to
+//! `moved_up_to`.
 //!
 //! Both databases have a record of each copy. The main one has an `Assignment`, named `copy` here, and the archive database has a
 //! `CopyState`. An owner has a second assignment while its rows are being transferred to another archive database.

@@ -1,20 +1,17 @@
 //! Applies deletions and amendments to the rows in archive databases.
 //!
-//! An *owner* is an account or a room, and each of its archive rows has an ascending *position*. The owner's *copy* is the set of
-//! its rows in one archive database, where a row of `archive_copy` (`CopyState`) describes it. The *mover*, a background task,
-//! fills the copy and then deletes the originals from the main database, which makes the rows *moved*.
+//! Each copy is described by a row of `archive_copy` (`CopyState`) in its archive database.
 //!
-//! The main database decides what a copy should contain. The owner's *placement* there has `deleted_up_to`, the position up to
+//! The main database decides what a copy should contain. The owner's placement there has `deleted_up_to`, the position up to
 //! which retention has deleted the rows, and a checksum of the moved rows. Its `Assignment` names the archive database, and has
 //! `copied_up_to`, the last position that the main database knows to be copied. The mover corrects a copy in four ways.
 //!
-//! First, it applies *amendments*: changes to rows that may already be copied. An amendment replaces a row's stanza with a
-//! tombstone, or replaces its peer, the other side of the conversation. Second, it deletes the rows up to `deleted_up_to`. Third,
-//! it deletes *unknown* rows: those above `copied_up_to`, which remain if the main database is restored to an earlier state, for
-//! example. Fourth, it deletes *discarded* copies, which the main database no longer needs at all.
+//! First, it applies amendments. Second, it deletes the rows up to `deleted_up_to`. Third, it deletes *unknown* rows: those above
+//! `copied_up_to`, which remain if the main database is restored to an earlier state, for example. Fourth, it deletes *discarded*
+//! copies, which the main database no longer needs at all.
 //!
 //! Rows that the main database has deleted, or does not know, are hidden from readers at once. The mover deletes them only after
-//! a *grace time*, so that restoring the main database can undo a mistake.
+//! the grace time, so that restoring the main database can undo a mistake.
 
 use super::copy_state::CopyState;
 use super::database::{self, Database};

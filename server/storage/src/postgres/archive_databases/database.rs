@@ -85,7 +85,7 @@ pub(super) struct Database {
     pub name: String,
     pub url: String,
     pub reads: Arc<Pool>,
-    /// The connections of the *mover*, the background task that moves rows between databases.
+    /// The mover's connections.
     pub mover: Arc<Pool>,
     /// The state of this server's claim: its right to change the database, which a clone of the main database must not get.
     pub claim: Mutex<Claim>,

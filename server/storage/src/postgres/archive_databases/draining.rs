@@ -1,13 +1,13 @@
-//! Empties (*drains*) an archive database. The rows of each *owner* (an account or a room) move to another archive database or,
-//! if all of them are being drained, back to the main database.
+//! Empties (*drains*) an archive database. The rows of each owner move to another archive database or, if all of them are being
+//! drained, back to the main database.
 //!
-//! The owner's *placement* is a row in the main database. It names the `current` archive database, and says by archive position
-//! which rows are only there: the *moved rows* are those above `deleted_up_to`, where retention has got to, and up to
-//! `moved_up_to`. It also has a checksum of their positions. An archive database's set of the owner's rows is called a *copy*.
+//! The owner's placement names the `current` archive database, and says by archive position which rows are only there: the moved
+//! rows are those above `deleted_up_to`, where retention has got to, and up to `moved_up_to`. It also has a checksum of their
+//! positions.
 //!
 //! A move to another database has three phases. `drain` names that database as the placement's `next`. `relocate` then copies the
-//! moved rows in batches, and records its progress in `next.copied_up_to`. After a waiting period, the *grace time*, it compares
-//! the checksum and makes `next` the current database. A trigger then schedules the old copy for deletion.
+//! moved rows in batches, and records its progress in `next.copied_up_to`. After the grace time, it compares the checksum and
+//! makes `next` the current database. A trigger then schedules the old copy for deletion.
 //!
 //! Each call does one small step and stores the result in the placement. The scheduler calls again with a fresh placement while
 //! the owner is due, and `postpone` delays that call. `placement.update` has no effect if the placement has changed since it was

@@ -1,11 +1,11 @@
 //! Erases the data of accounts and hosts from archive databases.
 //!
-//! After an ordinary deletion, rows stay in an archive database for a *grace time*, so that restoring the main database can undo
+//! After an ordinary deletion, rows stay in an archive database for the grace time, so that restoring the main database can undo
 //! a mistake. An erasure skips that time. It also covers rows that are left from earlier deletions, and rows that the main
 //! database no longer knows because it was restored from an older backup.
 //!
-//! Erased names are kept as salted hashes (`archive_name` in SQL). The *mover*, a background task, applies them whenever it
-//! *sweeps* an archive database, which means visiting each account's or room's *copy* of rows there.
+//! Erased names are kept as salted hashes (`archive_name` in SQL). The mover applies them whenever it *sweeps* an archive
+//! database, which means visiting each copy there.
 
 use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;

@@ -1,6 +1,6 @@
 //! The problems of an archive database that answers a probe: settings that make it unfit for new rows, and failures of real work.
 //!
-//! The work is either a client's read, or done by the *mover*, the background task that moves old rows to archive databases.
+//! The work is either a client's read, or done by the mover.
 
 use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;

@@ -1,12 +1,11 @@
-//! Moves the old rows of each *owner* (an account or a room) from the main database to an archive database. The *mover*, a
-//! background task, does this in small steps, because no transaction can span both databases.
+//! Moves the old rows of each owner from the main database to an archive database. The mover does this in small steps, because no
+//! transaction can span both databases.
 //!
-//! An owner's rows are numbered by *position*. Its *placement*, a row of `archive_placement` in the main database, names its
-//! archive database, and has one position for each of three stages. Rows up to `reserved_up_to` are *reserved*: they are chosen
-//! to move, all of them are delivered, and imports can add none among them. Rows up to `copied_up_to` were *copied*, and stay in
-//! both databases for a waiting period, the *grace time*. Rows up to `moved_up_to` have *moved*: their copies were verified, and
-//! the originals were *released*, which means deleted from the main database. A fourth position, `deleted_up_to`, hides the rows
-//! that retention has deleted, because the archive database may still have them.
+//! An owner's placement names its archive database, and has one position for each of three stages. Rows up to `reserved_up_to`
+//! are *reserved*: they are chosen to move, all of them are delivered, and imports can add none among them. Rows up to
+//! `copied_up_to` were *copied*, and stay in both databases for the grace time. Rows up to `moved_up_to` have moved: their copies
+//! were verified, and the originals were *released*, which means deleted from the main database. A fourth position,
+//! `deleted_up_to`, hides the rows that retention has deleted, because the archive database may still have them.
 //!
 //! The mover calls `reserve_next` to find rows to move, and `offload` for an owner whose `due_at` time has come. Each change of a
 //! placement raises its `version`. `Placement::update` has no effect if the version has changed since the placement was read, and
@@ -279,10 +278,9 @@ impl ArchiveMover<'_> {
     }
 }
 
-/// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a *block*, with the
-/// columns `owner`, `after_pos`, `last_pos` and `hashes`. It has the word hashes of the positions above `after_pos` up to
-/// `last_pos`. The hashes are empty if there are no words, and NULL if a search must read the rows. Rows that return from an
-/// archive database get new blocks.
+/// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a block, with the
+/// columns `owner`, `after_pos`, `last_pos` and `hashes`. The hashes are empty if there are no words, and NULL if a search must
+/// read the rows. Rows that return from an archive database get new blocks.
 async fn cut_search_index(main: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
     // The first statement deletes the blocks that begin below `up_to`. If one reaches above it, that part becomes a new block.
     // The hashes are not split, so they become NULL unless the old block was empty. The second statement adds an empty block for

@@ -1,10 +1,9 @@
-//! Reads and changes *placements*. A placement is the main database's record of where the archive rows of an *owner* (an account
-//! or a room) are.
+//! Reads and changes the owners' placements.
 //!
-//! The *mover*, a background task, first *reserves* an owner's old rows, then writes them to the owner's *copy* in an archive
-//! database, and finally deletes the originals, which makes the rows *moved*. Rows are numbered by *position*, and each stage has
-//! a position up to which it has got: `reserved_up_to`, `copied_up_to` and `moved_up_to`. Retention deletes the oldest rows
-//! independently, up to `deleted_up_to`. So the moved rows are those above `deleted_up_to` and up to `moved_up_to`.
+//! The mover first reserves an owner's old rows, then writes them to the owner's copy in an archive database, and finally deletes
+//! the originals, which makes the rows moved. Each stage has a position up to which it has got: `reserved_up_to`, `copied_up_to`
+//! and `moved_up_to`. Retention deletes the oldest rows independently, up to `deleted_up_to`. So the moved rows are those above
+//! `deleted_up_to` and up to `moved_up_to`.
 //!
 //! No transaction spans two databases, and a placement is not locked while the mover works. Instead, each change increases its
 //! `version`, and an update takes effect only if the version is still the one that was read.
@@ -51,8 +50,7 @@ pub(in crate::postgres) struct Placement {
     pub(super) checksum: Option<i64>,
     /// When the last row was copied.
     pub(super) copied_at: i64,
-    /// The number of the owner's last *amendment*: a later change to a row, which the copy needs too. It either replaces a
-    /// retracted message with a tombstone, or changes the address of the conversation's other side.
+    /// The number of the owner's last amendment, which the copy needs too.
     pub(super) amended: i64,
     /// Whether the mover has found that the database lacks moved rows.
     pub(super) is_missing: bool,

@@ -1,10 +1,9 @@
 //! Reads that span the main database and an archive database. The same statements run on both, and their results are joined. An
-//! owner's *recent* rows are those in the main database, and its *moved* rows those in the archive database.
+//! owner's *recent* rows are those in the main database.
 //!
-//! An *owner* is an account or a room. Its *placement*, a row in the main database, says which rows have moved, and where to. The
-//! moved rows are those with positions above `deleted_up_to`, up to and including `moved_up_to`. An archive database can also
-//! hold earlier rows that retention has deleted, and copies of later rows that are still in the main database. Every read of it
-//! is therefore restricted to that range. The *mover* is the background task that moves rows.
+//! The moved rows are those with positions above the placement's `deleted_up_to`, up to and including `moved_up_to`. An archive
+//! database can also hold earlier rows that retention has deleted, and copies of later rows that are still in the main database.
+//! Every read of it is therefore restricted to that range.
 //!
 //! `read_archive` reads the recent rows and the placement first, and the moved rows only if the answer needs them. `Page`, `Keys`
 //! and `Peers` are the queries that it can run. A `Lease` is a connection that is borrowed from a pool.

@@ -1,14 +1,12 @@
 //! Notices that the main database or an archive database was restored from a backup, and queues the work that makes them agree.
 //!
-//! The *mover* is the background task that moves the old messages of each *owner* (an account or a room) to an archive
-//! database. The owner's rows there are its *copy*. Its *placement*, a row in the main database, says what the copy should
-//! contain. Setting the placement's `due_at` to 0 makes the owner *due*: the mover then compares the two as soon as it can.
+//! An owner's placement says what its copy should contain. Setting the placement's `due_at` to 0 makes the owner due: the mover
+//! then compares the two as soon as it can.
 //!
 //! A placement names the owner's `database` and, while the rows move from that one to another, the `next_database`. A copy is
-//! identified by `assigned_at`, the time when its owner was assigned to the database. Rows are numbered by *position*: the copy
-//! reaches up to `copied_up_to`, and the main database no longer has the rows up to `moved_up_to` or `deleted_up_to`. An
-//! *amendment* changes a row that may already be copied, for example into the tombstone of a retracted message. The placement and
-//! the copy each store the number of their last amendment in `amended`.
+//! identified by `assigned_at`, the time when its owner was assigned to the database. The copy reaches up to `copied_up_to`, and
+//! the main database no longer has the rows up to `moved_up_to` or `deleted_up_to`. The placement and the copy each store the
+//! number of their last amendment in `amended`.
 //!
 //! Two mechanisms find the differences between the databases:
 //!

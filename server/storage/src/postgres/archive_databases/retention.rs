@@ -1,9 +1,7 @@
-//! Retention and quotas for rows that have *moved* from the main database to an archive database.
+//! Retention and quotas for rows that have moved from the main database to an archive database.
 //!
-//! An *owner* is an account or a room, and its rows have ascending *positions*. Its *placement*, a row of `archive_placement` in
-//! the main database, says where they are. The *mover*, a background task, first *reserves* old rows by raising `reserved_up_to`.
-//! It then copies them, and finally deletes the originals and raises `moved_up_to`. The moved rows are those above
-//! `deleted_up_to` and up to `moved_up_to`.
+//! The mover first reserves old rows by raising the placement's `reserved_up_to`. It then copies them, and finally deletes the
+//! originals and raises `moved_up_to`. The moved rows are those above `deleted_up_to` and up to `moved_up_to`.
 //!
 //! This file deletes nothing from an archive database. It raises `deleted_up_to`, which hides the rows at once. The mover removes
 //! them after a grace time, so that restoring the main database can undo a mistake (see `copy_updates`).
@@ -35,9 +33,9 @@ pub(in crate::postgres) async fn record_deletion(
     // The first update, `p`, hides the rows. It stops at `reserved_up_to`, because no later row has been copied. The new
     // `version` cancels any step that a mover has based on the old placement, and `due_at = 0` queues the owner for the mover.
     //
-    // The second update concerns *amendments*: stored changes, such as the tombstone of a retracted message, that must be applied
-    // to the copies. If an amendment's row is not in the main database (`archive_scan` looks for that one position), its content
-    // is replaced by a tombstone without personal data. The amendment is kept, because an archive database may still lack it.
+    // The second update concerns amendments. If an amendment's row is not in the main database (`archive_scan` looks for that one
+    // position), its content is replaced by a tombstone without personal data. The amendment is kept, because an archive database
+    // may still lack it.
     let sql = "WITH p AS (UPDATE archive_placement SET deleted_up_to = least($2, reserved_up_to), version = version + 1,
                due_at = 0 WHERE owner = $1 AND deleted_up_to < least($2, reserved_up_to))
                UPDATE archive_amendment a SET bytes = archive_blank() WHERE owner = $1 AND pos <= $2 AND bytes <> archive_blank()

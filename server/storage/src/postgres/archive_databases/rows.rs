@@ -1,16 +1,15 @@
 //! Reads and writes batches of one owner's rows on their way between databases, with their block of the search index.
 //!
-//! An *owner* is an account or a room, whose rows are numbered by *position*. Its *copy* is the set of its rows in an archive
-//! database. The *mover*, a background task, fills the copy batch by batch with `read` and `append`.
+//! The mover fills an owner's copy batch by batch with `read` and `append`.
 //!
-//! No transaction spans two databases, so each keeps its own record of the progress. The main database has the owner's
-//! *placement*, with an `Assignment` for each copy, and the archive database has a row of `archive_copy`. Both have a
-//! `copied_up_to`. The copy's is ahead if the mover was interrupted before it updated the placement, or if the main database was
-//! restored from a backup. It is behind if the archive database was restored. Both also have a `deleted_up_to`: the placement's
-//! says which rows have expired, and the copy's says which it may really have deleted, which happens later.
+//! No transaction spans two databases, so each keeps its own record of the progress. The main database has the owner's placement,
+//! with an `Assignment` for each copy, and the archive database has a row of `archive_copy`. Both have a `copied_up_to`. The
+//! copy's is ahead if the mover was interrupted before it updated the placement, or if the main database was restored from a
+//! backup. It is behind if the archive database was restored. Both also have a `deleted_up_to`: the placement's says which rows
+//! have expired, and the copy's says which it may really have deleted, which happens later.
 //!
-//! A *block* is a row of `archive_words`, with the word hashes of the positions above `after_pos` and up to `last_pos`. If its
-//! hashes are null, a search reads the rows themselves. A block whose rows change therefore only needs its hashes cleared.
+//! If a block's hashes are null, a search reads the rows themselves. A block whose rows change therefore only needs its hashes
+//! cleared.
 
 use super::placement::{Assignment, Placement};
 use super::{ArchiveDatabases, database};
@@ -85,7 +84,7 @@ pub(super) async fn read(
         .collect()
 }
 
-/// Makes a row self-contained (*compact*): it stores its own packed stanza and words instead of referring to a shared message.
+/// Converts a row to a compact row.
 fn make_compact(mut row: Row) -> Row {
     if std::mem::replace(&mut row[MESSAGE], Cell::Null) == Cell::Null {
         return row;
@@ -106,8 +105,7 @@ fn make_compact(mut row: Row) -> Row {
     row
 }
 
-/// Applies an *amendment*, a change made after the row was copied. `bytes` is the tombstone that replaces a retracted message,
-/// and `peer` replaces the address of the other party.
+/// Applies an amendment. `bytes` is the tombstone, and `peer` replaces the address of the other party.
 pub(super) fn amend(row: &mut [Cell], bytes: Option<Vec<u8>>, peer: Option<String>) {
     if let Some(bytes) = bytes {
         (row[OWN_BYTES], row[UNPACKED_SIZE], row[WORDS]) =
@@ -161,7 +159,7 @@ pub(super) enum Appended {
     /// The database lacks rows that were copied earlier, so the caller must copy them again. Nothing was appended.
     Lacking,
     /// The copy has other rows in this range, which the main database does not know. Nothing was appended: the caller must wait
-    /// until the mover has deleted them, which it does only after a waiting period, the *grace time*.
+    /// until the mover has deleted them, which it does only after the grace time.
     Blocked,
 }
 

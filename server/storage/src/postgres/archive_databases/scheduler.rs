@@ -1,9 +1,9 @@
-//! The main loop of the *mover*, the background task that moves old rows to, between and out of archive databases.
+//! The main loop of the mover, which moves old rows to, between and out of archive databases.
 //!
-//! For each *owner* (an account or a room), it *reserves* the rows to move, adds them to the owner's *copy* in an archive
-//! database, and deletes the originals after a *grace time*. The owner's *placement* in the main database records the progress,
-//! and when more work is *due*. Each change is conditional on the placement's version, so a mover can stop at any point and two
-//! can run at once. To *drain* an archive database means to move all owners out of it, so that it can be removed.
+//! For each owner, it reserves the rows to move, adds them to the owner's copy in an archive database, and deletes the originals
+//! after the grace time. The owner's placement in the main database records the progress, and when more work is due. Each change
+//! is conditional on the placement's version, so a mover can stop at any point and two can run at once. To *drain* an archive
+//! database means to move all owners out of it, so that it can be removed.
 //!
 //! The mover works on an owner once the placement's `due_at` has passed. So 0 means at once, and NULL means that no work is
 //! left. `Placement::update` makes the conditional change. It binds `$1` and `$2` itself, so the parameters here start at `$3`.
@@ -182,7 +182,7 @@ impl<'a> ArchiveMover<'a> {
     }
 
     /// Creates the tables of an archive database that no owner uses yet, and compares the generations to detect a restore. In
-    /// between, it *claims* the database. That fails if it is in use by servers that run on another copy of the main database.
+    /// between, it claims the database. That fails if it is in use by servers that run on another copy of the main database.
     async fn prepare(&mut self, registration: &mut Registration) -> Result<(), Error> {
         let database = self.databases.named(&registration.name)?;
         database.check_not_failed()?;

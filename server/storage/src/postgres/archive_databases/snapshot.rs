@@ -1,16 +1,13 @@
 //! Combines a snapshot of the main database with the rows that have moved to archive databases, so that a backup or a copy looks
 //! as if all rows were in one database.
 //!
-//! An *owner* is an account or a room, whose rows in the table `archive` are numbered by *position*. Its *placement*, in the main
-//! database, names its archive database and two positions. The rows up to `deleted_up_to` have expired. The later ones up to
-//! `moved_up_to` are the *moved* rows, which only the owner's *copy* in the archive database has. The copy can also contain rows
-//! outside that range, which are ignored here.
+//! An owner's placement names its archive database and two positions. The rows up to `deleted_up_to` have expired. The later ones
+//! up to `moved_up_to` are the moved rows, which only the owner's copy in the archive database has. The copy can also contain
+//! rows outside that range, which are ignored here.
 //!
-//! An *amendment* is a later change to a row. The main database records it, and it is *pending* until the copy has it too. It
-//! replaces a retracted message with a tombstone, or changes the *peer*, the address of the conversation's other side.
+//! The main database records each amendment, which is *pending* until the copy has it too.
 //!
-//! The search index, `archive_words`, moves with the rows. Each of its rows is a *block*, which has the hashes of the words in an
-//! owner's messages above `after_pos` and up to `last_pos`.
+//! The search index, `archive_words`, moves with the rows.
 
 use std::collections::HashMap;
 

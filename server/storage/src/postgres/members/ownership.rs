@@ -2,12 +2,11 @@
 //!
 //! Each write is a single statement, so that a frozen member holds no row lock.
 //!
-//! The *founding record* is the row that names the owning cluster. Its members keep renewing a *heartbeat* in the table `meta`.
-//! If the heartbeat stops, a new cluster may replace both.
+//! The members of the cluster that the founding record names keep renewing the heartbeat in the table `meta`. If the heartbeat
+//! stops, a new cluster may replace both records.
 //!
-//! A *run* is one process of a member. Each of its connections that may write first takes a shared advisory lock for the run, and
-//! then checks that the run is not *marked* dead in `member_fence`. To *fence* a run is to set that mark, and then terminate the
-//! connections that hold its lock.
+//! Each of a run's connections that may write first takes a shared advisory lock for the run, and then checks that the run is not
+//! *marked* dead in `member_fence`. Fencing sets that mark, and then terminates the connections that hold the run's lock.
 //!
 //! `Repeat` says whether a statement may be retried if its outcome is unknown. Reads may. A conditional write may not: if it had
 //! taken effect, the retry would find its condition false, and wrongly report that nothing was written.

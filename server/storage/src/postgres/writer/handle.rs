@@ -1,12 +1,10 @@
 //! Starts the archive writer's task, which commits all batches of messages on one connection, and sends requests to it.
 //!
-//! If the connection breaks during a commit, the commit can return `Unknown`. Each commit therefore gets a *ticket*, a number.
-//! The task later records the outcome under that ticket in the `CommitLedger`, where `resolve` finds it.
+//! If the connection breaks during a commit, the commit can return `Unknown`. Each commit therefore gets a ticket. The task later
+//! records the outcome under that ticket in the `CommitLedger`, where `resolve` finds it.
 //!
 //! The task's connection holds the *writer's lock*, an exclusive advisory lock in PostgreSQL. A new connection that obtains this
 //! lock knows that the old one can no longer commit.
-//!
-//! An *owner* is the account or room that an archive belongs to, and a *position* is the number of a row in that archive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -59,9 +57,9 @@ impl Writer {
         let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
             // This chooses the writer's lock. A standalone server takes `DATABASE`, which keeps every other server out. Cluster
-            // members write concurrently, so each *run* (one process of a member) has a lock of its own. A member always has a
-            // run when it starts a writer. The fallback, `ARCHIVES`, is a lock that the writers of all members share, so taking
-            // it exclusively would keep them all out.
+            // members write concurrently, so each run has a lock of its own. A member always has a run when it starts a writer.
+            // The fallback, `ARCHIVES`, is a lock that the writers of all members share, so taking it exclusively would keep them
+            // all out.
             lock_key: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
@@ -133,8 +131,8 @@ impl Writer {
     /// The commit's positions if it was stored, or `None` if not. Returns `Unavailable` while that is still unknown.
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
         let outcome = self.ledger.lock().take_outcome(unknown.ticket);
-        // A member that the cluster has declared dead is *fenced*: it cannot connect again, so it never learns the outcome. It
-        // returns `Fenced` instead of `Unavailable`, which would make the caller keep asking.
+        // A fenced member cannot connect again, so it never learns the outcome. It returns `Fenced` instead of `Unavailable`,
+        // which would make the caller keep asking.
         match &outcome {
             Err(Error::Unavailable(_)) => self.setup.check_fence().and(outcome),
             _ => outcome,

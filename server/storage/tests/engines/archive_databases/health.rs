@@ -1,8 +1,8 @@
 //! The status of an archive database that answers, but cannot do its work.
 //!
-//! The *mover* copies old rows to archive databases, and deletes the originals after a *grace time*. `archive_placement` has a
-//! row for each account that it works on, and `due_at = 0` makes that work due at once. `Twins` sets up three accounts, the
-//! first with 700 rows. `run_mover` takes the minimum age of rows in days, the grace time, and a limit of steps.
+//! `archive_placement` has a row for each account that the mover works on, and `due_at = 0` makes that work due at once. `Twins`
+//! sets up three accounts, the first with 700 rows. `run_mover` takes the minimum age of rows in days, the grace time, and a
+//! limit of steps.
 
 use std::time::Duration;
 

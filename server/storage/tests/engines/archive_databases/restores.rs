@@ -7,9 +7,9 @@
 //! `World` has the main database, the archive databases 1 ("a") and 2 ("b"), and an initial dump of each under the same index.
 //! Its archives belong to `ROOM` and the accounts 1 and 2. Each starts with four messages that have already been moved.
 //!
-//! The *mover* moves old rows to the archive databases, and waits for a *grace time* before it deletes anything. `run_mover`
-//! takes that time and a limit of steps. `GRACE` never passes during a test, whereas zero stands for enough time passing. When
-//! the mover runs out of work, `run_mover` checks that any loss is reported, and that erasures and retractions have been applied.
+//! `run_mover` takes the mover's grace time and a limit of steps. `GRACE` never passes during a test, whereas zero stands for
+//! enough time passing. When the mover runs out of work, `run_mover` checks that any loss is reported, and that erasures and
+//! retractions have been applied.
 //!
 //! `send` takes the number of messages per archive, and whether their rows are compact (contain their stanza). `clear` takes an
 //! archive and the number of messages to keep, `retract` an archive and which of its messages, and `restore` the index of a dump.
@@ -19,9 +19,9 @@
 //! `check_reads` checks all served messages, and returns the archives that report missing ones. `check_final_state` lets the
 //! grace time pass, accepts any loss as an operator would, and checks that no deleted or unknown row remains.
 //!
-//! A server may change an archive database only while it holds the *claim* on it: a row there that names the server's main
-//! database, and expires unless it is renewed. This protects against servers that run on a copy of the main database. `check`
-//! takes or renews the claims, and returns the status of each archive database.
+//! A server may change an archive database only while it holds the claim on it, which expires unless it is renewed. This protects
+//! against servers that run on a copy of the main database. `check` takes or renews the claims, and returns the status of each
+//! archive database.
 
 mod checks;
 mod world;

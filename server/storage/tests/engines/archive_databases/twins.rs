@@ -2,8 +2,7 @@
 //! SQLite moves nothing, so it shows what each read must return. The twins are compared by their *transcripts*, which are the
 //! results of a fixed series of reads.
 //!
-//! The *mover* copies old rows of each account (*owner*) to an archive database, and deletes the originals after a grace time. A
-//! `Position` numbers the rows of one owner, starting at 1.
+//! Each owner's positions start at 1.
 
 use std::path::PathBuf;
 use std::sync::Arc;

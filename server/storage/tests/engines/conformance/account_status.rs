@@ -1,4 +1,4 @@
-//! The status of accounts, the filters of the account list, and the daily limits on writing to *strangers* (non-contacts).
+//! The status of accounts, the filters of the account list, and the daily limits on writing to strangers.
 //!
 //! An account is *new* for a period after its creation, and then *ordinary*. Both kinds may write to only a few strangers a day,
 //! and all new accounts of a host also share one limit (`shared_max`). A *trusted* account has no such limits.

@@ -1,7 +1,6 @@
 //! The archive on either engine.
 //!
-//! Each account (*owner*) has its own rows, numbered by *position*. A row with a *debt* must still be delivered. A *tombstone*
-//! replaces a retracted message, and `sweep` deletes the messages that no row refers to any more.
+//! `sweep` deletes the messages that no row refers to any more.
 //!
 //! `row` takes the owner, the index of the message in its commit, the peer, the flags and the time. `sweep` works in batches, so
 //! it is repeated until it returns 0. Where a call needs a limit that does not matter to the test, it gets 9.

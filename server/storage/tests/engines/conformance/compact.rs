@@ -1,5 +1,4 @@
-//! *Compact* archive rows contain their own packed stanza and words, instead of referring to a shared message. They behave like
-//! other rows, even when one archive has both kinds.
+//! Compact archive rows behave like other rows, even when one archive has both kinds.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 

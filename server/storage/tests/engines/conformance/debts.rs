@@ -1,6 +1,4 @@
-//! Delivery debts on either engine. A *debt* is an archive row that must still be delivered to its account, and is *paid* once a
-//! client acknowledges it. The account's *watermark* is the position up to which all debts are paid, plus paid ranges above it.
-//! Positions number an account's rows, in these tests from 1.
+//! Delivery debts on either engine. In these tests, positions start at 1.
 //!
 //! A row is an `ARCHIVED_DEBT`, which stays in the history when it is paid, an `UNARCHIVED_DEBT`, which exists only for delivery,
 //! or `SENT`, an outgoing message that is no debt. `commit_of` builds a commit of one message and its rows. The arguments of

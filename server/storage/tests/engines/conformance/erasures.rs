@@ -1,4 +1,4 @@
-//! The list of erased accounts on either engine. An entry is *due* while its erasure still has to be carried out.
+//! The list of erased accounts on either engine.
 
 use super::*;
 

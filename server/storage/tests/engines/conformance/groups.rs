@@ -2,7 +2,7 @@
 //!
 //! The members of a shared group are automatically each other's contacts. Writing a group does not update its members' rooms. It
 //! only raises a counter, `changed`, for each affected account. The server applies the changes later, and records with
-//! `group_progress_put` up to which value of the counter it has done so. Until it has caught up, the account is *due*.
+//! `group_progress_put` up to which value of the counter it has done so. Until it has caught up, the account is due.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 

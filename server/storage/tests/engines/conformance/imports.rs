@@ -4,8 +4,7 @@
 //! arrive afterwards. An account's import *place* is its next position in that range, with the times that a message there may
 //! have.
 //!
-//! For any other imported value, a *mark* stores a digest under a key. Writing an empty digest removes the mark. An import can
-//! be repeated in numbered *passes*, and a mark is *stale* if the given pass has not written it.
+//! For any other imported value, a mark stores a digest under a key. Writing an empty digest removes the mark.
 
 use std::sync::Arc;
 

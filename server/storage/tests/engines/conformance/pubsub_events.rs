@@ -1,7 +1,7 @@
 //! Pending pubsub notifications on either engine.
 //!
-//! Each change of a node queues an *event*, which stays until it has been sent to all subscribers. `pubsub_event_progress`
-//! records the last subscriber that was notified (the event's field `progress`), or completes the event if it is given `None`.
+//! Each change of a node queues an event. `pubsub_event_progress` records the last subscriber that was notified (the event's
+//! field `progress`), or completes the event if it is given `None`.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 

@@ -5,7 +5,6 @@
 //! `push_accounts(after, limit)` lists the accounts that have registrations, and `push_owners(host, device, limit)` those of a
 //! host that have registered this device.
 //!
-//! A *marker* (`PushDue`) records that a notification may still have to be sent to a device, so that a crash does not lose it.
 //! Only the newest marker of each account and device is kept. Markers are written with an archive commit or by `push_due_set`.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.

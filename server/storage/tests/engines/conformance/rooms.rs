@@ -144,8 +144,8 @@ pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
     }
 }
 
-/// The spam limits record which *strangers* (non-contacts) an account has written to, here the occupant of a room. A sweep
-/// deletes such a record once it is more than six days older than the time that the sweep is given.
+/// The spam limits record which strangers an account has written to, here the occupant of a room. A sweep deletes such a record
+/// once it is more than six days older than the time that the sweep is given.
 pub async fn a_sweep_forgets_occupants_who_were_strangers(bench: &mut Bench) {
     let s = &bench.storage;
     let eve = super::account(s, "eve").await;

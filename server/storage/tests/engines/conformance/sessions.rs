@@ -1,8 +1,7 @@
 //! Saved sessions on either engine.
 //!
 //! A graceful shutdown saves resumable sessions, and the next start *takes* (reads and deletes) them. Each comes with its
-//! account's *watermark*, the archive position up to which all messages are acknowledged. A session *record* lists the
-//! recipients of a session's directed presence.
+//! account's watermark. A session record lists the recipients of a session's directed presence.
 
 use eider_storage::{SavedSession, SessionRecord, Watermark};
 

@@ -362,8 +362,8 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
 }
 
 async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {
-    // Alice has joined a group, and is *due* until that change has been applied to her account. Recording progress for eve must
-    // not clear that. Eve has no group, so she has no progress of her own, even after this call.
+    // Alice has joined a group, and is due until that change has been applied to her account. Recording progress for eve must not
+    // clear that. Eve has no group, so she has no progress of her own, even after this call.
     s.group_progress_put(eve, 9, "[]").await.unwrap();
     let due = s.group_due(AccountId(0), 9).await.unwrap();
     coverage.check("group_progress_put", !due.is_empty());

@@ -1,7 +1,4 @@
-//! Compares what is served, reported and stored after restores with the *model*, the test's record of what the main database
-//! knows.
-//!
-//! The *mover* is the background task that moves old rows to archive databases. Deleted rows wait there for a *grace time*.
+//! Compares what is served, reported and stored after restores with the model (`world.rs`).
 
 use std::time::Duration;
 

@@ -4,8 +4,7 @@
 //! archives. `checks.rs` compares the databases with that model. A *dump* is a copy of one database, with the model at that time.
 //! Restoring the main database restores the model too.
 //!
-//! The *mover* is the background task that moves old rows to the archive databases, or out of one that is *draining*. It waits
-//! for a *grace time* before it deletes anything, so that restoring the main database can undo a mistake.
+//! The mover waits for the grace time before it deletes anything, so that restoring the main database can undo a mistake.
 //!
 //! A restore can lose messages in two ways. A restored archive database lacks the rows that were moved to it after the dump. A
 //! restored main database may refer to rows that have been deleted for good since the dump. `loss_events` counts the operations
