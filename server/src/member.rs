@@ -1,9 +1,8 @@
 //! Starts, runs and stops a cluster member.
 //!
 //! A member has the same core as a single server (`server.rs`). This module connects that core to the cluster: it joins the Raft
-//! store, takes and releases *slots* (groups of accounts, rooms or domains), and forwards streams and requests to the member that
-//! serves them, their *home*. One member, the *keeper*, also runs components and maintenance. A *run* is one process of a member.
-//! `docs/internals/cluster.md` describes the design.
+//! store, takes and releases slots, and forwards streams and requests to their home. `docs/internals/cluster.md` describes the
+//! design.
 
 mod auto_recovery;
 mod autoscaling;

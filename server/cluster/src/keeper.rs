@@ -1,5 +1,4 @@
-//! Elects the keeper: the one run (a process of a cluster member) that serves components, does maintenance, and serves all slots
-//! that have not been spread over the members. To *fence* a run is to make the database refuse it.
+//! Elects the keeper, which serves components, does maintenance, and serves all slots that have not been spread over the members.
 //!
 //! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
 //! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run

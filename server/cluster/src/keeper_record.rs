@@ -1,4 +1,4 @@
-//! The record in the Raft store that names the keeper: the process (*run*) with the cluster's singleton services.
+//! The record in the Raft store that names the keeper.
 //!
 //! The record consists of the format's version (1 byte), a slot number (2 bytes), the run (8 bytes) and the state (1 byte). The
 //! slot number is always 0; the homes of slots are in `slot_table.rs`.

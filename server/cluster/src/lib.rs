@@ -1,7 +1,7 @@
 //! Clustering: several Eider servers, the members, share one PostgreSQL database and act as one server.
 //!
 //! Each account, room and remote domain is served by exactly one member, its home. A client can connect to any member, which
-//! handles TLS and login and then forwards the stream to the home. A *run* is one process of a member, from start to exit.
+//! handles TLS and login and then forwards the stream to the home. `docs/reference/glossary.md` defines the terms.
 //!
 //! The layers, from the bottom up:
 //!

@@ -1,8 +1,7 @@
-//! A link: the connection between the processes (*runs*) of two cluster members. It carries many byte streams, called *wires*.
+//! A link: the connection that carries the wires between two runs.
 //!
-//! Each wire has its own flow control. An end may send only a fixed number of bytes, the *window*, and then needs *credit*, which
-//! the other end returns as it passes the bytes on. A wire can therefore buffer everything that its peer may send, and the link's
-//! reader never blocks.
+//! Each wire has its own flow control. An end may send only a fixed number of bytes, the *window*, and then needs credit. A wire
+//! can therefore buffer everything that its peer may send, and the link's reader never blocks.
 //!
 //! A link survives a broken TCP connection (see [`Carrier`]). The carrier writes the frames of the `SendQueue` to the connection,
 //! and calls `arrived` for each wire's frame that it reads. When the link itself is given up, all its wires break, like the

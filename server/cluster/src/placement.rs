@@ -1,6 +1,5 @@
-//! Computes which cluster member serves each slot (a group of accounts, rooms or domains). A slot has a current *home*, a desired
-//! home, and a successor (*heir*) for a failover. A *run* is one process of a member. The *keeper* is the run with the services
-//! that a cluster has only once.
+//! Computes which cluster member serves each slot. A slot has a current home, a desired home, and a successor (heir) for a
+//! failover.
 //!
 //! The *slot table* has an entry for each slot: either a run, or the special value `KEEPERS`, which stands for whichever run is
 //! the keeper. If slots are *spread* over the members, each should be at the candidate that ranks highest for it. Otherwise all

@@ -1,4 +1,4 @@
-//! Moves slots to the runs that `placement.rs` chooses. A failed run is *fenced* first: the database refuses its writes.
+//! Moves slots to the runs that `placement.rs` chooses. A failed run is fenced first.
 //!
 //! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
 //! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
@@ -52,7 +52,7 @@ pub struct Rebalancer {
     keepers: Mutex<Vec<Run>>,
     /// For each dead run that has slots, the time from which the turns for taking them are counted.
     failed_since: Mutex<BTreeMap<Run, Instant>>,
-    /// Each slot's successor as of the last contact with its home. That run has the *mirrors*: the backups of the slot's sessions.
+    /// Each slot's successor as of the last contact with its home. That run has the mirrors of the slot's sessions.
     successors: Mutex<Vec<Run>>,
     wake_follow: Notify,
     wake_balance: Notify,

@@ -3,8 +3,6 @@
 //! Members that hold a lease renew a heartbeat in the database (`heartbeat.rs`). Members that wait for a majority watch it, and
 //! replace the founding record if it stops (`watch.rs`). That only decides when a cluster is replaced. [`admit`] ensures that two
 //! clusters never write to one database, even if the decision was wrong.
-//!
-//! The *founding record* is the database row that names the cluster that owns the database.
 
 mod heartbeat;
 #[cfg(test)]

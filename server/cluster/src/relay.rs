@@ -1,10 +1,7 @@
-//! Relays bytes between a client's socket on this cluster member and its session on another, the *home*. They travel over a
-//! *wire*: a byte stream between two members.
+//! Relays bytes over a wire, between a client's socket on this cluster member and its session at the home.
 //!
-//! A wire limits the bytes in transit with *credit*. Sending uses it up, and the receiver returns it once it has passed the bytes
-//! on. The relay reads from the client only as much as it has credit for, and returns credit to the home only for bytes that it
-//! has flushed to the client. A slow reader on either side therefore slows down the sender, and does not fill this member's
-//! memory.
+//! The relay reads from the client only as much as it has credit for, and returns credit to the home only for bytes that it has
+//! flushed to the client. A slow reader on either side therefore slows down the sender, and does not fill this member's memory.
 
 use std::cell::RefCell;
 use std::io;

@@ -1,5 +1,4 @@
-//! The slot table: the record in the Raft store that says which run (a member's process) serves each slot. That run is the slot's
-//! *home*. Accounts, rooms and remote domains are hashed into slots.
+//! The slot table: the record in the Raft store that says which run is the home of each slot.
 //!
 //! In memory, the slots of *names* (accounts and rooms; there are `SLOTS`) come first, then `Slot::KEEPER`, then those of remote
 //! domains. The entry of `Slot::KEEPER` is always `KEEPERS`, and is not stored. The entries for domain slots are encoded after
@@ -13,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 /// The table's key in the Raft store.
 pub const KEY: &[u8] = b"slots";
-/// The entry for a slot that belongs to the current *keeper*, the run with the cluster's singleton services. The keeper has all
-/// slots until they are spread over the members, and while any member does not support slots.
+/// The entry for a slot that belongs to the current keeper. The keeper has all slots until they are spread over the members, and
+/// while any member does not support slots.
 pub const KEEPERS: Run = 0;
 const VERSION: u8 = 1;
 

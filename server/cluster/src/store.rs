@@ -1,7 +1,7 @@
 //! Opens a member's Raft store and joins the cluster.
 //!
-//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the *founding
-//! record*: the database row that says which cluster owns the database. A *run* is one process of a member.
+//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the founding
+//! record.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Deref;
@@ -153,7 +153,7 @@ impl LocalStateProbe {
     }
 
     /// The furthest step that this member has reached. A joining member first gets a certificate for the cluster port, then the
-    /// cluster's log, and last an id for this run, which the store calls its *incarnation*.
+    /// cluster's log, and last this run's incarnation.
     pub fn state(&self) -> LocalState {
         match self.store.founding_status().cluster {
             _ if self.store.incarnation().is_some() => LocalState::Registered,
@@ -330,8 +330,8 @@ async fn open_store(
     clone_detection::check_directory(&port, &members, &reachable).await?;
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
-    // A new member is a non-voting *learner* until it has been caught up for `promote_after`. With zero seconds, one that is
-    // still catching up would qualify as a voter.
+    // A new member is a learner until it has been caught up for `promote_after`. With zero seconds, one that is still catching up
+    // would qualify as a voter.
     let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
     settings.rules.promote_after = settings.rules.promote_after.min(settle);
     settings.rules.remove_stopped = Duration::from_secs(cluster.remove_stopped_seconds.into());

@@ -1,9 +1,9 @@
 //! A wire: one of many byte streams on the link between two cluster members, for example between a client's socket on one member
 //! and its session on the other.
 //!
-//! The two ends are symmetric. Sending consumes *credit*, which the other end returns once it has passed the bytes on. A wire that
-//! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on. An end that is
-//! *relaxed* does not wait for that in a flush.
+//! The two ends are symmetric. An end gets new credit only once the other end has passed its bytes on. A wire that nobody reads
+//! therefore buffers a bounded amount, and a completed flush means that everything has been passed on. An end that is *relaxed*
+//! does not wait for that in a flush.
 //!
 //! Each member has a `Wire`, which its link feeds with the frames that arrive, and a `WireEnd` for the code that uses the stream.
 //! Reading it through `AsyncRead` counts as passing the bytes on. The member that has a client's socket uses `poll_take` instead,

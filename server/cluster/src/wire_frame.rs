@@ -1,5 +1,5 @@
-//! The frames on the link between two cluster members. Most belong to a *wire*, one of the link's byte streams. Such a frame
-//! consists of its kind (1 byte), the wire's number (4 bytes) and its payload, if any.
+//! The frames on the link between two cluster members. Most belong to a wire. Such a frame consists of its kind (1 byte), the
+//! wire's number (4 bytes) and its payload, if any.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 

@@ -1,6 +1,6 @@
 //! Runs automatic recovery (`cluster.auto_recover`) on a member, and reports it. `eider_cluster::recovery` has the rules.
 //!
-//! Members that hold a lease renew a *heartbeat* in the database, and members that wait to join watch it. If it stops for
+//! Members that hold a lease renew the heartbeat in the database, and members that wait to join watch it. If it stops for
 //! `auto_recover_seconds`, a new cluster replaces the lost one. Recovery is *armed* unless the heartbeat shows an *obstacle*,
 //! such as a member of an older version. A *pin* is an operator's assignment of a slot to a member.
 

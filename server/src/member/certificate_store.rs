@@ -138,8 +138,7 @@ impl SharedRecords {
         tracing::info!("this member now orders the certificates for the cluster");
     }
 
-    /// Takes the lock if it is free, and returns whether this process holds it. An *incarnation* is the id of one run. An entry
-    /// that a run owns is *orphaned* once that run is dead, and can then be taken over.
+    /// Takes the lock if it is free, and returns whether this process holds it. An orphaned lock can be taken over.
     async fn try_lock(&self) -> bool {
         let (Ok((entry, _)), Some(own)) = (self.store.get(ORDERER), self.store.incarnation())
         else {

@@ -1,10 +1,8 @@
-//! Routes an authenticated client to its account's *home*, the cluster member that serves the account's slot. If that is another
-//! member, the stream is forwarded over a *wire*, a byte stream between members.
+//! Routes an authenticated client to its account's home. If that is another member, the stream is forwarded over a wire.
 //!
 //! The client's socket always stays on the member that accepted it, which *relays* its bytes to and from the home. The wire
-//! starts with the stream's state, from which the home rebuilds the authenticated stream. It also has the *revision* of the table
-//! that assigns slots to members (the *view*). The receiver waits until it has seen that revision, so that it does not route by
-//! an older table.
+//! starts with the stream's state, from which the home rebuilds the authenticated stream. It also has the revision of the view.
+//! The receiver waits until it has seen that revision, so that it does not route by an older view.
 //!
 //! When the slot moves, the old home *gives the stream back* to the member that has the socket, which forwards it to the new
 //! home. That keeps a stream from passing through a chain of members. A stream can be given back only if it arrived on a

@@ -1,7 +1,5 @@
 //! The `eider cluster` commands that a running member answers, and the cluster's metrics. A *name* is an account, a room or a
-//! remote domain. Names are hashed into *slots*, and a *pin* fixes a slot to one member.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services.
+//! remote domain. A *pin* fixes a slot to one member.
 
 use std::collections::HashMap;
 use std::path::PathBuf;

@@ -1,9 +1,7 @@
-//! Passes messages from other cluster members to the code that handles them, and reacts when *slots* (groups of accounts, rooms
-//! or domains) move to another member, their new *home*. A *run* is one process of a member, a *mirror* is a backup of another
-//! member's session, and a *seat* is a session's record of a room that it has joined.
+//! Passes messages from other cluster members to the code that handles them, and reacts when slots move to a new home.
 //!
-//! A *view* is the table of which run is the home of each slot. `Slot::KEEPER` is the slot for what a cluster has only once, such
-//! as components, and its home is the *keeper*. The home of a remote domain's slot has the outgoing streams to that domain.
+//! `Slot::KEEPER` is the slot for what a cluster has only once, such as components, and its home is the keeper. The home of a
+//! remote domain's slot has the outgoing streams to that domain.
 //!
 //! A room sends its stanzas directly to the members that have its occupants' sessions. When the room or a session moves, the
 //! session's member therefore reports the seat to the room in a `Back` message. That message has the last position in the room's

@@ -1,6 +1,4 @@
-//! The cluster's callbacks into a member: becoming the *keeper* (which runs components and maintenance), taking and releasing
-//! *slots* (groups of accounts, rooms or domains), and accepting *wires* (byte streams from other members). A *run* is one
-//! process of a member, and a slot's *home* is the run that serves it. The *view* is the table of all slots' homes.
+//! The cluster's callbacks into a member: becoming the keeper, taking and releasing slots, and accepting wires.
 //!
 //! Slots arrive in two steps: `open` restores their state, and then `follow` switches to the view that names this run as their
 //! home. In a *handover*, the old home is alive and has saved their sessions in `close`. In a *failover*, it is dead.
@@ -113,8 +111,8 @@ impl Member {
         }
     }
 
-    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile. Exits if this run has
-    /// been *fenced*: the other members have declared it dead, and the database refuses it.
+    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile. Exits if this run
+    /// has been fenced.
     async fn retry<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
     where
         F: Future<Output = Result<T, eider_storage::Error>>,

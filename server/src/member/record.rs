@@ -1,8 +1,8 @@
 //! The record that each member publishes about itself in the Raft store: its version, configuration, certificates, clock and
 //! health.
 //!
-//! The record lasts as long as the member's process (its *run*), and is rewritten whenever its content changes.
-//! The Raft store marks it as *orphaned* once that run is dead.
+//! The record lasts as long as the member's run, and is rewritten whenever its content changes. It is orphaned once that run is
+//! dead.
 //!
 //! In a record, `unheard` lists the members that this one cannot reach, and `part` has its settings and capabilities for serving
 //! slots. A *feature level* numbers the peer messages and stored formats that a version understands, and includes the lower ones.

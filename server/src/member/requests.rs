@@ -1,5 +1,5 @@
-//! Requests that one cluster member forwards to another over a *wire* (a byte stream between members). Registrations and most
-//! operator commands go to the *keeper*, the member that runs the singleton services. BOSH requests go to all members.
+//! Requests that one cluster member forwards to another over a wire. Registrations and most operator commands go to the keeper.
+//! BOSH requests go to all members.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Keeps a copy of the pins in the database, and restores it in a cluster that has replaced a lost one.
 //!
-//! A *pin* fixes a slot (a group of accounts, rooms or domains) to one member. The *keeper* is the one member that runs the
-//! cluster's singleton services.
+//! A *pin* fixes a slot to one member.
 
 use std::sync::Arc;
 use std::time::Duration;

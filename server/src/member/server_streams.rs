@@ -1,8 +1,8 @@
 //! Routes the incoming streams of remote servers and external components.
 //!
-//! Any cluster member accepts them. A server's stream is forwarded to the member that serves its domain (the *home*), and a
-//! component's stream to the *keeper*, the member that serves all components. A *wire* is a byte stream between members. It is
-//! opened with a *kind*, one of the constants below, and a *state* that describes the connection to the other member.
+//! Any cluster member accepts them. A server's stream is forwarded to its domain's home, and a component's stream to the keeper.
+//! The wire that carries it is opened with a *kind*, one of the constants below, and a *state* that describes the connection to
+//! the other member.
 //!
 //! There are two ways to forward. A connection for the keeper is *relayed* untouched, including its TLS. A server's stream is
 //! normally *handed* on instead, because its domain is known only from the stream header: the accepting member terminates TLS and

@@ -3,8 +3,7 @@
 //! `Members::open` refuses while the database still has such a member's schema. On a migrated database, only the member's record
 //! in the Raft store shows its version.
 //!
-//! A record belongs to the run that wrote it, and is *orphaned* once that run has been declared dead. An *incarnation* is the
-//! number that identifies a run within its cluster.
+//! A record belongs to the run that wrote it, so it is orphaned when that run is declared dead.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Opens the database at startup, and waits for it while it is unavailable.
 //!
 //! A single server calls `open`. That also *claims* the database: it takes the archive writer's lock, and fails if another server
-//! does not release it. A cluster member first calls `members` to find the other members, and then `open_for` with its *run*, the
-//! number that identifies its process in the cluster.
+//! does not release it. A cluster member first calls `members` to find the other members, and then `open_for` with its run.
 //!
 //! `Lifecycle::begin` records the current step of the startup, so that an operator can see what the server is waiting for.
 

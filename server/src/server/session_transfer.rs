@@ -1,5 +1,5 @@
-//! Saves and restores sessions when they change process: across a restart, when their *slot* (a group of accounts) moves to
-//! another cluster member, and after a failover, from their *mirrors* (backups on another member).
+//! Saves and restores sessions when they change process: across a restart, when their slot moves to another cluster member, and
+//! after a failover, from their mirrors.
 //!
 //! `docs/internals/failover.md` lists the steps of a slot move.
 

@@ -1,5 +1,4 @@
-//! Keeps a link to the running process (*run*) of every other cluster member, and reconnects it when its connection breaks. A
-//! link carries many byte streams, called *wires*.
+//! Keeps a link to the run of every other cluster member, and reconnects it when its connection breaks.
 //!
 //! One task per run (`keep_linked`) does this until the Raft store reports that the run is gone. A `Carrier` owns the link, and
 //! moves its data over one connection (`Channel`) at a time. When the connection breaks, the task keeps the carrier and connects

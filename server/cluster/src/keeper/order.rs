@@ -1,4 +1,4 @@
-//! The order in which the members' processes (*runs*) try to become the keeper, which runs the cluster's singleton services.
+//! The order in which runs try to become the keeper.
 
 use raft_store::ids::Incarnation;
 

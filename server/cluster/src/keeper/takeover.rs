@@ -1,5 +1,4 @@
-//! Detects that a run (a member's process) has failed, *fences* it so that the database refuses its writes, and takes over as the
-//! keeper.
+//! Detects that a run has failed, fences it, and takes over as the keeper.
 
 use std::time::Duration;
 

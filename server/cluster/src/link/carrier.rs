@@ -11,8 +11,8 @@
 //! hello, and reads the peer's hello among the other frames. Hellos and confirmations are *control frames*, which are neither
 //! counted nor resent.
 //!
-//! All other frames belong to *wires*, the byte streams that share the link. A write is expensive, so frames are first queued on
-//! the connection and then flushed together. `Pace` decides when.
+//! All other frames belong to wires. A write is expensive, so frames are first queued on the connection and then flushed
+//! together. `Pace` decides when.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

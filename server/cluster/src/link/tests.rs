@@ -1,9 +1,8 @@
-//! Tests of wires (byte streams between cluster members) and the relay, on an in-memory link. The *home* is the member with the
-//! client's session.
+//! Tests of wires and the relay, on an in-memory link.
 //!
-//! The *relay* copies between a client's socket and a wire. A sender may have one *window* of unread bytes, and the reader
-//! returns *credit* as it passes them on. A flush waits for that, unless the wire is *relaxed*; `hurry` undoes `relax`. After
-//! `give_back`, the relay returns the remaining bytes to its caller instead of sending them to the client.
+//! The *relay* copies between a client's socket and a wire. A sender may have one window of unread bytes. A flush waits for the
+//! reader's credit, unless the wire is *relaxed*; `hurry` undoes `relax`. After `give_back`, the relay returns the remaining
+//! bytes to its caller instead of sending them to the client.
 
 use std::cell::RefCell;
 use std::io::ErrorKind;

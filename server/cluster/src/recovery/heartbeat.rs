@@ -1,8 +1,8 @@
 //! The heartbeat: a record in the database that changes for as long as the cluster has a majority, and that says on which database
 //! the cluster may be recovered.
 //!
-//! The *founding record* is the row that names the cluster that owns the database. Recovery is *armed* if the heartbeat permits
-//! it. A recovery replaces the lost cluster with a new one, which one member, its *founder*, then starts.
+//! Recovery is *armed* if the heartbeat permits it. A recovery replaces the lost cluster with a new one, which one member, its
+//! *founder*, then starts.
 
 use std::sync::Arc;
 

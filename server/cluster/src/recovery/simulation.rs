@@ -1,7 +1,7 @@
 //! A seeded simulation of automatic recovery. Machines run the real Raft store, watch, heartbeat and admission, with a simulated
 //! network, disks and database.
 //!
-//! Recovery replaces a cluster that has lost its majority. A live cluster renews a *heartbeat* in the database, waiting members
+//! Recovery replaces a cluster that has lost its majority. A live cluster renews a heartbeat in the database, waiting members
 //! *watch* for it to stop, and *admission* makes the database refuse the processes of replaced clusters.
 //!
 //! The invariant is that no cluster writes after a later one has written. After the faults, all machines must be one cluster.

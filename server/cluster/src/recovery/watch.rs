@@ -1,7 +1,5 @@
 //! Watches the heartbeat while a member waits for a majority, and replaces the cluster once it has been silent for long enough.
 //!
-//! The *heartbeat* is a record in the database that a cluster keeps changing while it has a majority.
-//!
 //! Only a member with an empty directory can start (*found*) the new cluster. A member that still has the old cluster's state
 //! therefore records `NOBODY` as the founder, and the next empty member takes that role without waiting. The old state is
 //! discarded only after the replacement is committed, because until then it could be part of a majority.

@@ -1,5 +1,4 @@
-//! A simulated database that tracks runs (the members' processes): their connections, and which of them are *fenced*, so that
-//! their writes are refused.
+//! A simulated database that tracks the connections of runs, and which runs are fenced.
 //!
 //! It behaves as `server/storage/src/postgres/fence.rs` describes, with a random delay before each step. It reports a violation
 //! as soon as two runs can write to the same slot or act as the keeper.

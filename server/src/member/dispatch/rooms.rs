@@ -38,7 +38,7 @@ impl Handle<Dispatcher> for messages::Unfollow {
     }
 }
 
-/// The local session `key` of a subscriber has missed messages that their room no longer has. The loss is recorded as a *gap*, so
+/// The local session `key` of a subscriber has missed messages that their room no longer has. The loss is recorded as a gap, so
 /// that the session does not continue as if it had received everything. A session that has ended needs no record.
 impl Handle<Dispatcher> for messages::ReplayFailed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {

@@ -1,13 +1,12 @@
 //! The simulated database: the founding record, the heartbeat and the fence. Each request and each answer is delayed, and can be
 //! lost.
 //!
-//! The *founding record* names the cluster that owns the database. That cluster keeps changing the *heartbeat* to show that it is
-//! alive. If the heartbeat stays the same for long enough, a recovery replaces both, on the condition that neither has changed
-//! since it read them.
+//! The cluster that the founding record names keeps changing the heartbeat. If the heartbeat stays the same for long enough, a
+//! recovery replaces both, on the condition that neither has changed since it read them.
 //!
-//! A *run* is one process of a member. Before a run may write, it registers, and *fences* the registered runs of earlier
-//! clusters, so that their writes are refused. This database reports two violations to the simulation's `Trace`: a write by a
-//! cluster after its successor has written, and the fencing of a run of the current owner.
+//! Before a run may write, it registers, and fences the registered runs of earlier clusters. This database reports two violations
+//! to the simulation's `Trace`: a write by a cluster after its successor has written, and the fencing of a run of the current
+//! owner.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! The simulated machines, and the process on each. It starts in the same order as `src/member/joining.rs`.
 //!
-//! A process (a *run*) tries to join its cluster, and meanwhile watches the cluster's heartbeat in the database. Once admitted,
-//! it writes and renews that heartbeat. If its cluster was replaced, it restarts with an empty disk.
+//! A run tries to join its cluster, and meanwhile watches the cluster's heartbeat in the database. Once admitted, it writes and
+//! renews that heartbeat. If its cluster was replaced, it restarts with an empty disk.
 
 use std::ops::Range;
 use std::sync::Arc;
