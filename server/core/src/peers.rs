@@ -1,11 +1,8 @@
 //! Messages between the members of a cluster, and the check whether an account, room or domain is served locally.
 //!
-//! These names are hashed into *slots*, and each slot is served by one member, its *home*. A *run* is one process of a member,
-//! from start to exit. The *view* is the table of which run serves each slot.
-//!
-//! Work for a name on another member is sent there as a peer message (`messages.rs`). The message waits in the slot's outgoing
-//! queue, its *gate* (`slot_queues.rs`), and travels over the channel to the home (`channel.rs`). There it is handled in its
-//! sender's incoming queue, or *lane* (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
+//! Work for an account, room or domain on another member is sent there as a peer message (`messages.rs`). The message waits in
+//! its slot's gate (`slot_queues.rs`), and travels over the channel to the home (`channel.rs`). There it is handled in its
+//! sender's lane (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
 
 mod channel;
 #[cfg(test)]
@@ -293,8 +290,7 @@ impl Peers {
         Some(self.0.as_ref()?.view.subscribe())
     }
 
-    /// The slot of a remote server's domain. A component's domain has the slot of the *keeper*: the one member that runs external
-    /// components and maintenance.
+    /// The slot of a remote server's domain. A component's domain has the keeper's slot.
     pub fn slot_of_domain(&self, domain: &str) -> Slot {
         match &self.0 {
             Some(shared) if shared.config.borrow().component(domain).is_none() => {

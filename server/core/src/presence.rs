@@ -5,8 +5,7 @@
 //!
 //! A session is *available* if it has a `priority()`, and *shown* if it has a `presence()`. Only on a host without presence can
 //! it be available but not shown. It is *hiding* if it is invisible, appears offline, or hides through its active privacy list. A
-//! *seat* is its record of a room that it is in or subscribed to. A *session record* is a database row from which its unavailable
-//! presence is sent after a crash. A contact's `state.from()` means that the contact is subscribed to the account's presence.
+//! contact's `state.from()` means that the contact is subscribed to the account's presence.
 
 mod backlog;
 mod blocked;

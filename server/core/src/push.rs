@@ -4,11 +4,10 @@
 //! types carry it. A `Summary` describes what happened. A [`Wake`] is a summary plus the devices of one account that want it
 //! (`select.rs`). A `PendingEvent` is a summary that waits in the queue of one of those devices (`queue.rs`).
 //!
-//! The cluster member that serves the account (its *home*) has the queue. There, one task per device decides whether a
-//! notification is needed and sends it (`sender.rs`). A *marker* is a database row for a pending notification, which lets it
-//! survive a restart or a failover (`markers.rs`). A duplicate notification is harmless, so one is sent whenever it might be
-//! needed. `unread.rs` makes the notification and its *badge*, the unread count on the app's icon, agree with the conversation
-//! list.
+//! The account's home has the queue. There, one task per device decides whether a notification is needed and sends it
+//! (`sender.rs`). A marker lets a pending notification survive a restart or a failover (`markers.rs`). A duplicate notification
+//! is harmless, so one is sent whenever it might be needed. `unread.rs` makes the notification and its badge agree with the
+//! conversation list.
 
 mod app_server;
 mod departures;

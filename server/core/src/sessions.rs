@@ -1,7 +1,6 @@
 //! The registry of the sessions on this server. It maps each bare JID to the account's session handles and its ledger.
 //!
-//! The *ledger* (`ledger.rs`) tracks the stored messages that no client has acknowledged yet. Such a message is a *debt*, or is
-//! *owed* to the account, and an acknowledgement *pays* it.
+//! The ledger (`ledger.rs`) tracks the account's delivery debts.
 //!
 //! The map is sharded, and no lock is held across an `await`. Delivery pushes to mailboxes under the shard lock, so that stanzas
 //! from two senders reach all resources in the same order.

@@ -1,7 +1,7 @@
 //! Lists and revokes the clients of an account, for XEP-0494, `eider client` and the account page.
 //!
 //! The list merges four sources: the stored records of clients that have logged in with SASL2, other sessions, other push
-//! registrations, and *device passwords*, each generated for one app. The first three are matched by resource.
+//! registrations, and device passwords. The first three are matched by resource.
 
 mod device_passwords;
 

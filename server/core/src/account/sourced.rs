@@ -2,7 +2,7 @@
 //! account is created when it is first needed: at a login, or when a stanza is addressed to it.
 //!
 //! A `Person` is a user as the source describes them, and a `Fault` is a failure to get an answer. An account is bound to its
-//! person's permanent id in the source, called its *subject*, so that a later holder of the same name cannot claim it.
+//! person's subject, so that a later holder of the same name cannot claim it.
 //!
 //! A source may know a person under several names. Only the real name gets an account; the others are *aliases*. `find` looks a
 //! name up in the source, and treats an alias as absent. Its result is `CannotTell` if the source cannot look names up.

@@ -2,8 +2,6 @@
 //!
 //! It records which archive positions it covers, so every copy is valid, however old. Any member can therefore replace it
 //! without a lock, and a lost write only repeats work.
-//!
-//! A *position* is the number of a row in an account's or a room's archive. Newer rows have higher positions.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;

@@ -1,8 +1,7 @@
 //! An entry of the conversation list, and the order of that list.
 //!
-//! An entry combines two sources. The `Summary` comes from an archive, whose rows are numbered by *position*. It has the
-//! conversation's latest message, its unread messages, and their corrections. The `State` comes from the user's stored choices
-//! (`States`) and bookmarks.
+//! An entry combines two sources. The `Summary` comes from an archive. It has the conversation's latest message, its unread
+//! messages, and their corrections. The `State` comes from the user's stored choices (`States`) and bookmarks.
 //!
 //! Muting, pinning and leaving last until the user changes them. The marks "archived", "deleted" and "unread" last only until the
 //! next message. Each is stored as the stanza-id of the archive's last row at that time, so a mark is in effect as long as no

@@ -1,7 +1,7 @@
 //! Finds one conversation's latest and unread messages by reading its archive rows from the newest to the oldest.
 //!
-//! Rows are numbered by *position*, and are read in *windows*, which are ranges of positions. Read markers, retractions and
-//! corrections are newer than the messages that they name, so the scan meets them first and remembers them until it gets there.
+//! Rows are read in windows of positions. Read markers, retractions and corrections are newer than the messages that they name,
+//! so the scan meets them first and remembers them until it gets there.
 //!
 //! The caller reads the rows of `Scan::window` from storage and passes them to `advance`, until the scan `is_done`. That is
 //! usually when it has found the latest message and has reached the messages that were read. A message counts as read if the user
@@ -186,7 +186,7 @@ impl Scan {
         // In a room's archive, `peer` is the author. In the account's, it is the contact, or the account for a note to self.
         let is_own = row.peer == account || (!is_room && row.flags.outgoing);
         // In a chat, each side can only retract its own messages, so a retraction must match the side as well as the id. A room
-        // checks that itself and replaces the row with a *tombstone* (`<retracted/>`), so its retractions hide nothing here.
+        // checks that itself and replaces the row with a tombstone (`<retracted/>`), so its retractions hide nothing here.
         let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
         for id in self.ids_of(row, &stanza, ids).into_iter().flatten() {

@@ -1,7 +1,7 @@
 //! Brings a cached conversation list up to date with the archives.
 //!
-//! A conversation is a one-to-one chat or a room. All chats are in the account's own archive, and each room has its own. The rows
-//! of an archive have ascending *positions*. Its *head* is its current state, including its newest position, `last`.
+//! A conversation is a one-to-one chat or a room. All chats are in the account's own archive, and each room has its own. An
+//! archive's head has its newest position, `last`.
 //!
 //! The cache has a *summary* of each conversation: its latest and its unread messages. For each archive, it also has a
 //! `SummarisedState`, the head as it was then. An update compares this `old` state with the `new` one. `old.precedes(&new)` means

@@ -1,13 +1,11 @@
 //! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
 //! (RFC 6121 §8.5, XEP-0280).
 //!
-//! A stored message is a delivery *debt* until a client acknowledges it, which *pays* it. A debt is identified by its *position*
-//! in the account's archive. The account's `Entry` has its sessions and its ledger (`sessions/ledger.rs`), which records the
-//! *holders* of each debt: the sessions that have been sent it. If a session's mailbox has no room for a debt, the message stays
-//! in storage, and the session reads it from there later.
+//! The account's `Entry` has its sessions and its ledger (`sessions/ledger.rs`), which records the holders of each debt. If a
+//! session's mailbox has no room for a debt, the message stays in storage, and the session reads it from there later.
 //!
 //! A session *takes messages* if it is available with a non-negative priority. Only such a session gets messages for the bare
-//! JID, or reads debts from storage. A *gap* records that a session has missed something that will not be sent again.
+//! JID, or reads debts from storage.
 //!
 //! The pipeline has decided beforehand where a `Message` goes and which rows it needs: one for the sender's archive (`outgoing`),
 //! one for the recipient's, both or neither. The archive writer commits the rows, and then calls this module through `Deliver`.

@@ -4,11 +4,10 @@
 //! use, so that rooms and request handlers can treat remote users like local ones.
 //!
 //! The queues and connections are in other crates, behind the *route*, an `OutboundRoute` that is set at startup. In a cluster,
-//! only a domain's *home*, the member that serves the domain's slot, has a queue for it. Other members forward their stanzas to
-//! the home in the peer message `Outward`.
+//! only a domain's home has a queue for it. Other members forward their stanzas to the home in the peer message `Outward`.
 //!
 //! A *best-effort* stanza is only queued in memory. A stanza that must arrive is *kept*: the archive writer first stores it in
-//! the *outbox*, a queue in the database, under a sequence number. It stays there until the remote server confirms it.
+//! the outbox under a sequence number. It stays there until the remote server confirms it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};

@@ -7,12 +7,12 @@
 //! `to_remote_domain`, or `incoming` for a recipient on this member. Only `incoming` applies the recipient's rules. All four get
 //! an `Outgoing`, named `out`, with the two addresses and the sender's account, if this member processes it.
 //!
-//! A message is stored with one *row* for each account that keeps it. A row is *archived* if archive queries return it. It is a
-//! *debt*, and its message is *owed*, if it must be kept until a client acknowledges it. A row can be both.
+//! A message is stored with one row for each account that keeps it. A row is *archived* if archive queries return it. It can also
+//! be a debt, whether it is archived or not.
 //!
 //! A client that has missed an acknowledgement may send a message again. The duplicate is normally recognised by the original's
-//! archive row. If there is no such row, a digest of the message is stored instead, the *resend key*. A `Wake` names the devices
-//! that want a push notification.
+//! archive row. If there is no such row, the message's resend key is stored instead. A `Wake` names the devices that want a push
+//! notification.
 
 mod amp;
 mod outgoing;

@@ -3,8 +3,7 @@
 //! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the order
 //! of its archive. Only then does it notify the sender's session.
 //!
-//! A stored message is a delivery *debt* until a client acknowledges (*pays*) it. Each account's *ledger* tracks that in memory.
-//! The writer stores the account's *watermark* from it: the archive position up to which everything is acknowledged.
+//! The writer also stores each account's watermark, which it takes from the account's ledger.
 //!
 //! Each message has a *weight*, which is the priority of its sender's traffic class. If the queue holds more than one commit,
 //! heavier messages are written first, and if it is full, lighter ones are refused first.

@@ -1,7 +1,5 @@
 //! The frames that cluster members send each other. A frame has 4 bytes for the length of what follows, 1 for its kind, 8 for a
 //! number, and then the fields of its kind. Integers are big-endian.
-//!
-//! A *run* is one process of a member. A *slot* is a group of accounts and rooms, and its *home* is the run that serves it.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use eider_base::slots::Slot;

@@ -1,4 +1,4 @@
-//! Handles messages from other cluster members in order for each sending account or room. A *lane* is the queue of one sender.
+//! Handles messages from other cluster members in order, with one lane for each sending account or room.
 //!
 //! Most handlers finish without waiting, and run directly in the channel's reader. A lane exists only while one of its sender's
 //! messages is waiting.

@@ -1,9 +1,6 @@
 //! The messages that cluster members send each other: the number, fields, reply and route of each.
 //!
-//! A *run* is one process of a member. Accounts and rooms are hashed into *slots*, and their *home* is the run that serves their
-//! slot. A session's *key* identifies it within the cluster, and a *remote session* stands in for it on other members. A *mirror*
-//! is a session's copy on the *successor*, the member that would take over. A *position* numbers a row of an account's or a
-//! room's archive.
+//! A session's *key* identifies it within the cluster.
 //!
 //! Each entry has the form `number => Name { fields } -> Reply`. The reply `()` only acknowledges the message, `Json<T>` carries
 //! a value, and `Verdict` says whether a stanza was accepted.

@@ -1,5 +1,5 @@
-//! Assigns pubsub nodes to slots, and so to cluster members. Also sends a message directly to a member's process (a *run*), so
-//! that one message reaches the subscribers in all of its slots.
+//! Assigns pubsub nodes to slots, and so to cluster members. Also sends a message directly to a run, so that one message reaches
+//! the subscribers in all of its slots.
 
 use std::marker::PhantomData;
 use std::sync::atomic::Ordering;

@@ -17,7 +17,7 @@ use super::reply::ReplyKind;
 /// The addresses that decide how a message is ordered and counted. The default has none, so the message is handled at once.
 #[derive(Default)]
 pub struct Route<'a> {
-    /// The receiver handles the messages of one sender one after the other, in that sender's queue (its *lane*).
+    /// The receiver handles the messages of one sender one after the other, in that sender's lane.
     pub sender: Option<&'a str>,
     /// The account or room on whose behalf this member sends the message. Before the author's slot moves to another member, the
     /// message is flushed, so that messages from the new member do not overtake it.

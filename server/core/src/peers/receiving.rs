@@ -1,9 +1,6 @@
 //! Reads the channels from other runs (processes of cluster members), and passes their messages to the handlers.
 //!
 //! The reader never waits for a handler, so answers always get through.
-//!
-//! A *slot* is a group of accounts and rooms that one run, its *home*, serves. A *lane* is a queue that keeps one sender's
-//! incoming messages in order. The *gates* keep this run's outgoing messages until they are answered.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;

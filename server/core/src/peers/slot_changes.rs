@@ -1,8 +1,7 @@
 //! Applies changes of the view, the table of which run (process of a cluster member) is the home of each slot. It opens and
 //! closes slots, connects to new runs, and drops dead ones.
 //!
-//! A slot's *successor*, or heir, takes it over if its home fails. Its *gate* is the queue of outgoing messages for it. A
-//! message's *author* is the account or room on whose behalf it is sent.
+//! A message's *author* is the account or room on whose behalf it is sent.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};

@@ -1,15 +1,13 @@
-//! The queues of messages to other cluster members. Each slot (a group of accounts and rooms) has one queue, called its *gate*.
-//! It sends to the slot's *home*: the *run*, or process of a member, that serves the slot.
+//! The gates: one queue for each slot, which sends peer messages to the slot's home.
 //!
 //! A home first *accepts* a message, and may send the *answer* later. Until it is accepted, a message is kept, so that it can be
 //! sent again. Except for [`Waiting::First`], it never overtakes an earlier one for the same slot. A gate therefore sends to only
 //! one run at a time. If the slot's home changes, the gate *holds* new messages until the previous run has accepted or refused
 //! all that it was sent, or is dead.
 //!
-//! The `View` is this member's copy of the table of homes, and its *revision* grows with each change. Members learn of a change
-//! at different times, so each message carries the revision by which it was routed. A run *refuses* a message if it does not
-//! serve the slot, or has begun to serve it only after that revision. The gate then holds the message again, and retries with a
-//! newer view, or after the next `sweep`, which runs every second.
+//! Members learn of a change to the `View` at different times, so each message carries the revision by which it was routed. A run
+//! *refuses* a message if it does not serve the slot, or has begun to serve it only after that revision. The gate then holds the
+//! message again, and retries with a newer view, or after the next `sweep`, which runs every second.
 //!
 //! Each message has a number, which the replies refer to, and a gate sends its held messages in the order of these numbers. This
 //! file does no I/O.
@@ -64,7 +62,7 @@ struct Pending {
     waiter: Waiter,
 }
 
-/// A *gate*: the outgoing queue of one slot. It exists only while the slot has messages.
+/// The outgoing queue of one slot. It exists only while the slot has messages.
 #[derive(Default)]
 struct Gate {
     /// The run that the unaccepted messages were sent to, and the revision of the view at that time.

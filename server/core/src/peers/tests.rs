@@ -1,7 +1,6 @@
 //! Tests of the real [`Peers`] over in-memory connections, including a seeded simulation.
 //!
-//! A *slot* is a group of accounts and rooms, and its *home* is the member process (`Run`) that serves it. A home *closes* a slot
-//! before it moves; messages for a closed slot wait in the sender's queue for that slot, its *gate*. A message's *author* is the
+//! A home *closes* a slot before it moves; messages for a closed slot wait in the sender's gate. A message's *author* is the
 //! account or room on whose behalf it is sent. Before a slot moves, its home *flushes* the messages of that slot's authors: it
 //! waits until their receivers have accepted them, so that later messages from the new home cannot overtake them.
 //!

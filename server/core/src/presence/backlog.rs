@@ -4,8 +4,8 @@
 //! broadcasts the presence that the session has by then, or unavailable presence if it has ended. Incoming presence is *held* in
 //! order until the recipient's block list can be read. Presence that waits for another member is in `peers/slot_queues.rs`.
 //!
-//! A *session record* (`records.rs`) is a database row that says that a session is seen as available. After a crash or a move to
-//! another member, it shows whose unavailable presence must still be sent.
+//! After a crash or a move to another member, the session records (`records.rs`) show whose unavailable presence must still be
+//! sent.
 
 use std::collections::HashMap;
 use std::sync::Arc;

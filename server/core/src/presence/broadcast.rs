@@ -4,8 +4,8 @@
 //! memory since they came online.
 //!
 //! A *viewer* is a session that is sent somebody's presence. A session's `priority()` is `None` while it is unavailable. In a
-//! cluster, each account belongs to a *slot*, which one member (its *home*) serves. `peers.enter` returns either a guard
-//! that keeps the account on this member, or the slot to which the work must be sent.
+//! cluster, `peers.enter` returns either a guard that keeps the account on this member, or the slot to which the work must be
+//! sent.
 //!
 //! A contact with `state.from()` is subscribed to the account's presence. With `state.to()`, the account is subscribed to the
 //! contact's. `handled` waits briefly until other members have handled the messages sent to them.

@@ -254,8 +254,7 @@ impl Presence {
         }
     }
 
-    /// Updates what outlives the session. Its *session record* is a stored row that shows, after a crash, who must be sent its
-    /// unavailable presence.
+    /// Updates the session record, which outlives the session.
     fn record_privacy_change(&self, session: &SessionHandle, (before, after): &Transition) {
         if session.is_recorded() {
             self.records.note(session);

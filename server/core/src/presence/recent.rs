@@ -4,8 +4,7 @@
 //! mirror). If the home fails in between, the recipient resumes its session without that presence. So each member remembers which
 //! of its sessions have recently changed their presence, and sends their current state again to the contacts on a failed member.
 //!
-//! A session's `Privacy` says to whom it shows its presence; `None` hides it from nobody. A *slot* is a group of accounts that
-//! have the same home.
+//! A session's `Privacy` says to whom it shows its presence; `None` hides it from nobody.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,13 +1,11 @@
-//! *Session records*: a database row for each session that somebody outside this process sees as available.
+//! Stores a session record for each session that somebody outside this process sees as available.
 //!
 //! Remote contacts and rooms outlive a crash of this server. After the restart, the records show which of them must be sent
-//! unavailable presence for the clients that do not return. In a cluster, the same applies to contacts with another *home*: the
-//! member that serves an account.
+//! unavailable presence for the clients that do not return. In a cluster, the same applies to contacts with another home.
 //!
-//! Accounts move between members in groups called *slots*. In a *handover*, the previous home is alive and passes its sessions
-//! on. In a *takeover*, it has failed. Either way, the new home reads the records of its new accounts. A *leftover* record is one
-//! whose session is not here. If its client has not returned within `federation.return_seconds` of the failure, the new home
-//! sends the unavailable presence.
+//! In a *handover* of a slot, the previous home is alive and passes its sessions on. In a *takeover*, it has failed. Either way,
+//! the new home reads the records of its new accounts. A *leftover* record is one whose session is not here. If its client has
+//! not returned within `federation.return_seconds` of the failure, the new home sends the unavailable presence.
 //!
 //! Records are written in the background by `write_records`, with the session's state at that time. Only initial presence waits
 //! for its record. A record lists the recipients of the session's directed presence, but not its subscribers, who are in the

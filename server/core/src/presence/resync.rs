@@ -6,7 +6,7 @@
 //!
 //! There are two stages. First, the `on_` methods note which domains, slots or sessions may have lost presence, and the task
 //! `resync_after_outages` finds the sessions that depend on each domain, which form its `Outage`. Then one task for each domain
-//! waits until it is reachable, and repairs those sessions. A *slot* is a group of domains that one cluster member serves.
+//! waits until it is reachable, and repairs those sessions.
 //!
 //! A session joins a room by sending it directed presence, so `directed()` includes its occupant addresses in rooms. A session is
 //! available if it has a `priority()`. In a subscription's state, `to()` means that the user sees the contact's presence, and

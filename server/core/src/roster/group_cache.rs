@@ -35,7 +35,7 @@ pub struct GroupCache {
     /// Held while hosts are read again and their changes are sent to clients.
     pub(crate) refreshing: tokio::sync::Mutex<()>,
     /// Wakes the task in `admin/src/groups.rs` that updates the rooms, bookmarks and nicknames of the accounts that a change has
-    /// marked as *due* in the database. That task runs only on the keeper, the cluster member that does maintenance.
+    /// marked as due in the database. That task runs only on the keeper.
     pub some_due: Notify,
 }
 

@@ -399,8 +399,7 @@ impl SessionHandle {
         self.may_be_restricted.store(may_be, Ordering::Release);
     }
 
-    /// Whether storage may have a *session record* for this session: a row that shows after a crash who must be sent its
-    /// unavailable presence (`presence/records.rs`).
+    /// Whether storage may have a session record for this session (`presence/records.rs`).
     pub fn is_recorded(&self) -> bool {
         self.is_recorded.load(Ordering::Acquire)
     }

@@ -1,8 +1,7 @@
 //! Tracks which stored messages an account's clients have not acknowledged yet, while the account has sessions.
 //!
-//! Such a message is a delivery *debt*, identified by its archive position. A session *holds* a debt once it has been sent the
-//! message, and the client's acknowledgement *pays* it. A session with a full mailbox *leaves* the debt in storage, and reads it
-//! later in a *catch-up*. The *watermark* is the position up to which all debts are paid.
+//! Each of these debts is identified by its archive position. A session *holds* a debt once it has been sent the message. A
+//! session with a full mailbox *leaves* the debt in storage, and reads it later in a catch-up.
 //!
 //! A ledger is *complete* once a catch-up has read the archive to its end. It then knows every unpaid debt, so any other position
 //! up to the highest one counts as paid. An incomplete ledger counts only the positions that it has recorded as paid.

@@ -4,13 +4,12 @@
 //! write. The limit covers the queued bytes, and also those that the session *holds*: it has taken them, but they are not yet
 //! written or acknowledged.
 //!
-//! An *owed* message is one that stays stored until a client acknowledges it; its `debt` is its position in storage. If it does
-//! not fit, it is left in storage, and the session reads it from there later. For other stanzas, their `Origin` decides. A
-//! `Direct` stanza, which somebody has sent to this user, and one from a local `Room` are refused, and the caller deals with
-//! that. A `Copy` that the server has made is dropped; if it is presence or a pubsub notification, the current state is sent
-//! later. A `Push` reports a change to the account, such as a roster push, and losing it ends the session. An `Answer` to the
-//! client's own request always fits. A loss that nothing will repair is recorded as a *gap*, and the session can then no longer
-//! be resumed.
+//! An owed message's `debt` is its position in storage. If the message does not fit, it is left in storage, and the session reads
+//! it from there later. For other stanzas, their `Origin` decides. A `Direct` stanza, which somebody has sent to this user, and
+//! one from a local `Room` are refused, and the caller deals with that. A `Copy` that the server has made is dropped; if it is
+//! presence or a pubsub notification, the current state is sent later. A `Push` reports a change to the account, such as a roster
+//! push, and losing it ends the session. An `Answer` to the client's own request always fits. A loss that nothing will repair is
+//! recorded as a gap, and the session can then no longer be resumed.
 
 mod delivery;
 mod gap;

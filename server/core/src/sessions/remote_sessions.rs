@@ -1,5 +1,4 @@
-//! Represents sessions on other cluster members that send to a room, an account or a service on this member. A *run* is one
-//! process of a member, and a session's *home* is the run that has it.
+//! Represents sessions on other cluster members that send to a room, an account or a service on this member.
 //!
 //! A remote session is a [`SessionHandle`] with the real session's key, whose mailbox forwards to the real session. Code that
 //! answers a local session can therefore answer a remote one too. The real session accepts everything that is forwarded, and
@@ -303,9 +302,9 @@ impl Sessions {
         guest
     }
 
-    /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. That
-    /// record is called a *seat*, and lets the session rejoin the room after a failover. A single server needs no seat, and
-    /// records only the directed presence, without a limit.
+    /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. This seat
+    /// lets the session rejoin the room after a failover. A single server needs no seat, and records only the directed presence,
+    /// without a limit.
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {
             Some(run) => {

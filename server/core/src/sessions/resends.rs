@@ -9,7 +9,7 @@
 //! newest one began more than `LINEAGE_MAX_AGE` ago, because the client has then had time to read its acknowledgements.
 //!
 //! A session is *lost* if it ended uncleanly. `failed` is always the lineage that a stream failed to resume, newest first. A
-//! *resend key* is the stored digest of a message that its account does not archive; it is compared like an archived message.
+//! resend key is compared like an archived message.
 //!
 //! Each session has a `Watch`. It starts as `No` or `Suspect`, becomes a `Window` when the recent messages have been loaded, and
 //! returns to `No` when the period for comparisons is over. The server-wide `Suspects` decide how it starts.

@@ -1,9 +1,9 @@
 //! Remembers the database's recent decisions on spam limits, so that it is asked only if a stanza must be counted.
 //!
-//! A *stranger* is somebody who is not a contact of the sending account, and has not written to it. The database counts an
-//! account's strangers and its messages to each, and gives a verdict on a stanza. `First` and `Again` allow it, and the stranger
-//! is then *counted*. `TooManyStrangers` refuses it because of the account's number of strangers, and `TooManyMessages` because
-//! of its messages to this one. `SharedLimit` refuses it because of the limit that a host's new accounts share.
+//! Somebody who has written to an account is not a stranger to it. The database counts an account's strangers and its messages to
+//! each, and gives a verdict on a stanza. `First` and `Again` allow it, and the stranger is then *counted*. `TooManyStrangers`
+//! refuses it because of the account's number of strangers, and `TooManyMessages` because of its messages to this one.
+//! `SharedLimit` refuses it because of the limit that a host's new accounts share.
 //!
 //! Many things can lift a refusal, on any member of a cluster. Refusals are therefore repeated from memory only for a short time,
 //! and only for a sender who keeps trying. They are counted in *series*, each of which lasts `REFUSAL_TIME` from its first

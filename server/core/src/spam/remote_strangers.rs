@@ -1,5 +1,5 @@
-//! Rate limits for *strangers*: remote users who are not in the recipient's roster. The limits keep one remote domain, or all
-//! of them together, from flooding an account.
+//! Rate limits for remote users who are not in the recipient's roster. The limits keep one remote domain, or all of them
+//! together, from flooding an account.
 
 use std::collections::HashMap;
 use std::hash::Hash;

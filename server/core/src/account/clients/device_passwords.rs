@@ -1,7 +1,5 @@
 //! Adds device passwords to an account, and lists and revokes them along with its clients.
 //!
-//! A *device password* is a generated password for one app, which can be revoked without changing the account's own password.
-//!
 //! An account's device passwords are stored as one list in its `LoginRecord`. Users see each of them as an entry (`Client`) in
 //! the list of their clients, and revoke it by that entry's id.
 

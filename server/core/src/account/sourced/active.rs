@@ -1,6 +1,6 @@
 //! Limits the periodic check of accounts whose source is a web service, which may have millions of users. The check asks the
-//! *source*, the system that a host's accounts come from, whether each user is still allowed. Only *active* accounts are polled:
-//! those with a session or a push registration. The others are checked when they log in.
+//! source whether each user is still allowed. Only *active* accounts are polled: those with a session or a push registration. The
+//! others are checked when they log in.
 
 use std::collections::BTreeSet;
 

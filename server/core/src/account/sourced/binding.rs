@@ -1,5 +1,5 @@
-//! Binds an account to a person's permanent id in the account source (such as LDAP), so that the next holder of the name does not
-//! inherit the account. The stored form of that id is called the account's *subject*.
+//! Binds an account to a person's subject in the account source (such as LDAP), so that the next holder of the name does not
+//! inherit the account.
 //!
 //! An account is *unbound* if it has no subject, or only one from another kind of source that its host used earlier. It is
 //! normally bound to the first person whom the source reports under its name.

@@ -1,7 +1,6 @@
 //! The periodic check of an account whose source is an OpenID Connect provider.
 //!
-//! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token. The *subject* is the user's
-//! permanent id in the source, to which the account is bound.
+//! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token.
 
 use eider_net::stream::Kick;
 use eider_sources::oidc::{GrantStatus, Oidc};

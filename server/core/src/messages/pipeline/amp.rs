@@ -6,8 +6,8 @@
 //! has been stored or sent at that point. This file describes the decision as an `Outcome`, tests the conditions against it, and
 //! lets the first matching rule change the decision.
 //!
-//! A message has a *row* for each account that stores it. The sender's row is `outgoing`. The recipient's row is a *debt* if it
-//! is kept until a client acknowledges the message, which is also the case for a recipient who is online.
+//! A message has a row for each account that stores it. The sender's row is `outgoing`. The recipient's row can be a debt even if
+//! the recipient is online.
 
 use eider_config::Feature;
 use eider_xmpp::payload::amp::{Action, Condition, Deliver, MatchResource, Rules};

@@ -54,8 +54,8 @@ impl Outgoing<'_> {
             .build()
     }
 
-    /// The *resend key* of a message to a local recipient: a digest that is stored with the message if no archive row will exist
-    /// to compare a duplicate with.
+    /// The resend key of a message to a local recipient. It is stored with the message if no archive row will exist to compare a
+    /// duplicate with.
     ///
     /// `rows` are the rows that will be stored: the sender's archive row (`outgoing`), if any, and then the recipient's. The
     /// recipient's row is not `archived` if it is only kept until delivery. A message without rows is not stored, and gets no

@@ -1,10 +1,9 @@
-//! Tests of the ledger, which tracks an account's unacknowledged messages (*debts*). A client's acknowledgement *pays* a debt.
-//! The *watermark* (`up_to`) is the position up to which all debts are paid, and `above` lists the paid ranges beyond it.
+//! Tests of the ledger. `up_to` is the watermark, and `above` lists the paid ranges beyond it.
 //!
-//! A debt is identified by its archive position, and a session by its key. A session *holds* a debt once it has been sent the
-//! message. That happens in *live* delivery, as in `add(3, held_by(1))`, or in a *catch-up*, which reads stored debts from the
-//! archive: `claim(3, 1, …)` asks whether session 1 should be sent position 3, and if so makes it a holder. `leave(3, 2)` records
-//! that session 2 had no room for the message and must read it later, and `release(2)` that the session has ended.
+//! A debt is identified by its archive position, and a session by its key. A session comes to hold a debt in *live* delivery, as
+//! in `add(3, held_by(1))`, or in a catch-up: `claim(3, 1, …)` asks whether session 1 should be sent position 3, and if so makes
+//! it a holder. `leave(3, 2)` records that session 2 had no room for the message and must read it later, and `release(2)` that
+//! the session has ended.
 //!
 //! A new ledger does not know which debts are in the archive, so only positions that it has seen paid count as paid.
 //! `caught_up(last_position, drops_at_start)` ends a catch-up. From then on the ledger knows all unpaid debts, and every other

@@ -1,5 +1,5 @@
-//! A *gap* records that a session has missed stanzas that nothing will send again. A session with a gap cannot be resumed: only a
-//! new login makes its client read the archives and join its rooms again.
+//! Records a session's gaps. A session with a gap cannot be resumed: only a new login makes its client read the archives and join
+//! its rooms again.
 //!
 //! A mailbox, the queue of stanzas for a session's client, has a size limit. This file decides what the loss of a stanza that
 //! does not fit means. Many losses are repaired and leave no gap. A message with a delivery debt (`debt`) stays in storage, and

@@ -1,8 +1,8 @@
 //! Tests of a full mailbox: which stanzas are left in storage, dropped, remembered and sent again.
 //!
 //! A stanza that does not fit is treated according to the kind of its `Delivery`. A `direct` stanza is refused, unless it is
-//! *owed*: it has a delivery debt, and so stays stored until a client acknowledges it. The mailbox then returns `Refused::Owed`,
-//! and queues one `Queued::Owed` marker for consecutive messages, at which the session reads them from storage.
+//! owed. The mailbox then returns `Refused::Owed`, and queues one `Queued::Owed` marker for consecutive messages, at which the
+//! session reads them from storage.
 //!
 //! A `copy`, such as presence, a carbon or a pubsub event, is dropped. The mailbox reports lost presence and events as `Missed`
 //! once it is half empty, so that the current state can be sent again. It also remembers the *departed* resources, whose

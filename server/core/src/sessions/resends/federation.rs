@@ -4,11 +4,11 @@
 //! that their recipients already have from the same sender. Messages are compared by their *key*, a digest of sender, recipient,
 //! id and payload. The earlier keys are read from storage, so this also works after a crash, and are cached for the period.
 //!
-//! In a cluster, a message is checked at its recipient's *home*, the member that serves the account. Another member's process (a
-//! *run*) that forwards it there can mark it as a possible duplicate. This mark, a *doubt* (`messages::Doubt`), starts a check
-//! period for the sender. It has one of three causes: a stream at that member may be resending, a client there may be resending,
-//! or the peer message itself is repeated after a failover. A doubt's `since` is the earliest time of the original. Its `by` is
-//! the key of the client's session, or else `BY_STREAM` or `BY_STREAMS`.
+//! In a cluster, a message is checked at its recipient's home. Another run that forwards it there can mark it as a possible
+//! duplicate. This mark, a *doubt* (`messages::Doubt`), starts a check period for the sender. It has one of three causes: a
+//! stream at that member may be resending, a client there may be resending, or the peer message itself is repeated after a
+//! failover. A doubt's `since` is the earliest time of the original. Its `by` is the key of the client's session, or else
+//! `BY_STREAM` or `BY_STREAMS`.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

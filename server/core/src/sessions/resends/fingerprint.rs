@@ -6,7 +6,7 @@
 //! session and the whole payload except chat states must match too.
 //!
 //! Messages are compared by their digests. An earlier message is a `Sent`, which is computed from the archived stanza or, if the
-//! message was not archived, parsed from the *resend key* that was stored instead. A new message is a `Fingerprint`. The caller
+//! message was not archived, parsed from the resend key that was stored instead. A new message is a `Fingerprint`. The caller
 //! finds the candidates that share one of its `keys`, and `Fingerprint::is` decides. They match if they have the same `identity`,
 //! which is based on the origin-id, or the same `exact` digest, which includes the payload.
 //!
