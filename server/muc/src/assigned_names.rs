@@ -5,9 +5,9 @@
 //! accounts that have been assigned a name, whereas `Affiliations::holder` is the one that has reserved a nickname in this room.
 //! A nickname is *closed* to a user who is not among its holders, if one of them belongs to the room.
 //!
-//! Nicknames are compared by their *key* (`nick::key`), a normalised form. A user can ask for a nickname in two ways. A presence
-//! that joins or changes the nickname is checked by `Task::check_assigned_name`. A change that reserves a nickname in the user's
-//! affiliation entry is checked by `Shared::check_reservations`.
+//! Nicknames are compared by their key (`nick::key`). A user can ask for a nickname in two ways. A presence that joins or changes
+//! the nickname is checked by `Task::check_assigned_name`. A change that reserves a nickname in the user's affiliation entry is
+//! checked by `Shared::check_reservations`.
 
 use std::collections::HashMap;
 

@@ -1,7 +1,7 @@
 //! XEP-0425: an administrator retracts one message in a room, or all of one sender, one page of the archive at a time.
 //!
-//! A *tombstone* is the placeholder that replaces a retracted message in the archive. Each is committed together with its
-//! announcement, and existing ones are skipped. An interrupted run can therefore be repeated, and no progress is stored.
+//! Each tombstone is committed together with its announcement, and existing ones are skipped. An interrupted run can therefore be
+//! repeated, and no progress is stored.
 
 use eider_base::{clock, tasks};
 use eider_core::peers::messages::{RetractMessage, RetractPage};

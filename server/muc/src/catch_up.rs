@@ -1,9 +1,9 @@
 //! Sends a client the room's broadcasts that it missed while it was inactive (XEP-0352) or its mailbox (its outgoing queue) was
 //! full. They arrive in order and before anything newer. `read_position.rs` tracks how far each client is.
 //!
-//! A *frame* is one broadcast. Archived frames can be read from the archive again. Of the others, the room can replay presence,
-//! subjects and its own announcements from memory. This file calls all of those *notes*. A client's read position therefore has
-//! two parts: `position` in the archive, and `step`, the sequence number of the last broadcast that it got.
+//! Archived broadcasts (`Frame`) can be read from the archive again. Of the others, the room can replay presence, subjects and
+//! its own announcements from memory. This file calls all of those *notes*. A client's read position therefore has two parts:
+//! `position` in the archive, and `step`, the number of the last broadcast that it got.
 //!
 //! A client is in one of three states. `Live` is up to date. `Inactive` has all archived messages, but presence is held back
 //! until the client becomes active or a message must be sent. `Behind` means that its mailbox has refused a stanza. A background
@@ -185,7 +185,7 @@ impl Task {
                 let address: Option<&Jid> = in_room.next();
                 let mut out = Effects::default();
                 // A session that sent presence to the room assumes that it is inside. In a cluster (`is_member`), a session also
-                // records each completed join as a *seat*. One without a seat was still joining when its server failed. It is not
+                // records each completed join as a seat. One without a seat was still joining when its server failed. It is not
                 // told, because its client will resend the join.
                 let is_member = self.shared.sessions.peers.is_member();
                 if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {

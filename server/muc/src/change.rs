@@ -443,8 +443,8 @@ impl Room {
 
     /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(crate) fn switched_off(&mut self, out: &mut Effects) {
-        // Turn subscriptions off, and have the rights of the subscribers' sessions (the *followers*) checked before the next
-        // event. That check then stops their events too.
+        // Turn subscriptions off, and have the rights of the followers checked before the next event. That check then stops their
+        // events too.
         self.limits.subscriptions = false;
         self.followers_checked = false;
         let details = PresenceDetails {

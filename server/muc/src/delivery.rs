@@ -1,9 +1,8 @@
 //! Delivers a room's stanzas to the mailboxes (outgoing queues) of its occupants' sessions, and applies their block lists. All
 //! recipients of a stanza share its bytes.
 //!
-//! A *frame* is one broadcast: a stanza in two forms, with and without real JIDs, and its archive position, which is 0 if it is
-//! not archived. A client is `Live` (up to date), `Inactive` (joins and leaves are held back) or `Behind` (reading from the
-//! archive).
+//! A `Frame` has a stanza in two forms, with and without real JIDs, and its archive position, which is 0 if it is not archived. A
+//! client is `Live` (up to date), `Inactive` (joins and leaves are held back) or `Behind` (reading from the archive).
 
 use std::sync::Arc;
 

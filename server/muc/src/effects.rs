@@ -4,12 +4,11 @@
 //! store. The room's `Task` carries them out in order. An effect can lead to another event, whose effects join the end of the
 //! queue.
 //!
-//! The task works on one *job* at a time, for example a stanza from a client. `done` reports the job's outcome to its sender;
+//! The task works on one job at a time, for example a stanza from a client. `done` reports the job's outcome to its sender;
 //! `Ok(0)` means handled, without an archive position. An effect that finishes the job in the background takes `done` with it, so
 //! that the sender waits for that work while the room goes on.
 //!
-//! A *frame* is one broadcast, and *followers* are the sessions of the room's subscribers (MUC/Sub). A client's *read position*
-//! says how far it has received the room's broadcasts, so that it can catch up from there.
+//! A client's *read position* says how far it has received the room's broadcasts, so that it can catch up from there.
 
 use std::collections::VecDeque;
 use std::time::Duration;

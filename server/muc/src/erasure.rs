@@ -2,9 +2,8 @@
 //! Retracting the messages would not be enough: that leaves the nickname, the occupant id and the real address, and skips
 //! receipts and markers.
 //!
-//! The archive rows stay, because clients continue their queries from them. Each row's stanza is replaced with a *tombstone*: a
-//! message that only says that it was retracted. The row's `peer`, which is its sender's real address, becomes the room's
-//! address.
+//! The archive rows stay, because clients continue their queries from them. Each row's stanza is replaced with a tombstone. The
+//! row's `peer`, which is its sender's real address, becomes the room's address.
 //!
 //! A user who has moderated (retracted) somebody else's message is also named in two more places (XEP-0425): in the room's
 //! *announcement* of that moderation, which is one of the user's rows, and in the tombstones of the moderated message and its

@@ -6,12 +6,11 @@
 //! `sessions_to_readmit`. Loading *readmits* each listed client whose session it finds, without a new join, and announces that
 //! the others have left. A client that is listed without presence is never readmitted; only its departure is announced.
 //!
-//! In a cluster, the room cannot look up sessions on other members. Each session instead records its *seat*, which is its address
-//! in the room and the last message that it received, and *rejoins* by reporting that to the room. Until it does, or a grace
-//! period expires, the occupant is *absent*: it has a placeholder instead of a session, whose `lost_since` is set.
+//! In a cluster, the room cannot look up sessions on other members. Each session instead records its seat, and *rejoins* by
+//! reporting that to the room. Until it does, or a grace period expires, the occupant is *absent*: it has a placeholder instead
+//! of a session, whose `lost_since` is set.
 //!
-//! A readmitted client is sent what it has missed. A *position* identifies a message in the room's archive. A *step* is the
-//! sequence number of a broadcast, archived or not. Steps exist only in memory, and begin at 0 with each load. Loading adds steps
+//! A readmitted client is sent what it has missed. Steps exist only in memory, and begin at 0 with each load. Loading adds steps
 //! that describe the room's current state, so a client that is sent all steps after 0 learns who is there.
 //!
 //! Most functions return `Effects`: the stanzas to send and other actions, which the task carries out afterwards.

@@ -1,7 +1,7 @@
 //! XEP-0452: finds the members that a message mentions, and notifies those who are not in the room.
 //!
 //! The *notified* accounts are those that want notifications while absent: owners, admins, members, and users who have reserved a
-//! nickname. A nickname's *key* is its normalized form, which look-alike nicknames share.
+//! nickname.
 
 use std::collections::BTreeSet;
 

@@ -189,7 +189,7 @@ impl Room {
                 cached_presence: OnceLock::new(),
                 shows_jid,
                 clients: SmallVec::from_iter([client]),
-                // The room numbers its broadcasts in *steps*, and none has announced this occupant yet.
+                // No step has announced this occupant yet.
                 joined_step: 0,
                 presence_step: 0,
             });

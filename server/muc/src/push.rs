@@ -4,7 +4,7 @@
 //! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
 //!
 //! A `Wake` is one notification with the devices of one account that get it. `cache.registered` is the server's set of accounts
-//! that may have a push registration. A *badge* is the unread count on an app's icon.
+//! that may have a push registration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,13 +2,12 @@
 //! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant
 //! list and from notes in memory. `catch_up.rs` sends them.
 //!
-//! The room numbers all its broadcasts, and such a number is called a *step*. A *note* is a copy of a broadcast that cannot be
-//! found again elsewhere, such as a departure. Joins and changes of presence need no note: each occupant records the step that
-//! first announced it (`joined_step`) and that of its latest presence (`presence_step`), and only that presence is replayed.
+//! A *note* is a copy of a broadcast that cannot be found again elsewhere, such as a departure. Joins and changes of presence
+//! need no note: each occupant records the step that first announced it (`joined_step`) and that of its latest presence
+//! (`presence_step`), and only that presence is replayed.
 //!
-//! An occupant is a nickname with one or more clients. Its *key* is the nickname's normalised form, whereas `session` is the key
-//! of one client's session. A broadcast has two *forms*, with and without the real JID, and each client gets the one that it may
-//! see.
+//! An occupant is a nickname with one or more clients. Its key is that of the nickname, whereas `session` is the key of one
+//! client's session. A broadcast has two *forms*, with and without the real JID, and each client gets the one that it may see.
 //!
 //! Steps and notes exist only in memory. When a room is *loaded* after a restart or a move to another cluster member, it readmits
 //! its stored occupants, and adds steps from which clients that were behind can learn its current state.

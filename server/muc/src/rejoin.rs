@@ -4,9 +4,6 @@
 //! report with its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room
 //! continues from there. The other occupants notice nothing. An occupant whose session does not report in time is removed.
 //!
-//! A `position` is that of a message in the room's archive, and a `step` is the sequence number of a broadcast, archived or not.
-//! A *turn* is a permit to use the database. A *slot* is a group of rooms, accounts or remote domains that move together.
-//!
 //! The room keeps a `DeliveryState` for each client. A `Live` client gets each broadcast as it happens. An `Inactive` one
 //! (XEP-0352) gets the joins and leaves since its step later. One that is `Behind` has to catch up from its position and step: it
 //! gets messages from the archive, and other broadcasts from the room's *notes*, which are copies in memory.
@@ -178,7 +175,6 @@ impl Task {
         position: i64,
     ) -> Effects {
         if address.is_bare() {
-            // A *follower* is the session of a subscriber (MUC/Sub), which gets the room's events without being an occupant.
             self.add_follower(session, position);
             return Effects::default();
         }

@@ -81,7 +81,7 @@ impl Task {
     }
 
     /// Records at the session's home that it has joined as the occupant `address`, when the room's archive ended at `position`.
-    /// This record, the *seat*, lets the session rejoin the room after a failover.
+    /// This seat lets the session rejoin the room after a failover.
     pub(crate) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
         self.shared.sessions.seat(client, address, position);
     }

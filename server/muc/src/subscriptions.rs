@@ -4,9 +4,8 @@
 //! the protocol. Each available session of a subscriber reports to the room (`sessions.rs`), which sends it events from then on
 //! (`followers.rs`). Nothing is stored per message and subscriber: missed messages come from the room's archive (`replay.rs`).
 //!
-//! A subscription's *nodes* are the kinds of event that it gets, such as messages or subject changes. A *follower* is a
-//! subscriber's session that gets these events. A subscription reserves its nickname, and nicknames are compared by their *key*,
-//! a normalised form.
+//! A subscription's *nodes* are the kinds of event that it gets, such as messages or subject changes. A subscription reserves its
+//! nickname, and nicknames are compared by their key.
 //!
 //! A change to a room is first stored and then applied in memory. The methods of `Affiliations` here therefore change nothing,
 //! but only build `rows`, the new affiliation rows that the change will store. An account can have a row without an affiliation,

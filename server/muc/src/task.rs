@@ -7,9 +7,8 @@
 //! Several messages can wait for their commit at once. A job that may not overlap with them becomes the `deferred_job`, and no
 //! more jobs are taken until they have been sent. All occupants therefore see the same order.
 //!
-//! A *turn* is a permit to use the database for background work. A *seat* is a session's own record of its occupant address and
-//! archive position, with which it rejoins after a failover. A *follower* is the session of a MUC/Sub subscriber. To *trim* is to
-//! delete old messages of a room whose archive is disabled, which stores them only for its history and to detect duplicates.
+//! A *turn* is a permit to use the database for background work. To *trim* is to delete old messages of a room whose archive is
+//! disabled, which stores them only for its history and to detect duplicates.
 
 use std::collections::{HashMap, VecDeque};
 use std::panic::AssertUnwindSafe;

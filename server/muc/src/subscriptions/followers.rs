@@ -1,5 +1,5 @@
-//! Sends a room's events to its *followers*: the sessions of subscribers that have sent the room their position in its archive.
-//! Other users do not see them. All followers share the bytes of an event.
+//! Sends a room's events to its followers, each of which has sent the room its position in its archive. Other users do not see
+//! them. All followers share the bytes of an event.
 //!
 //! A *node* is a kind of event that a subscriber can choose in MUC/Sub, such as messages or subject changes.
 

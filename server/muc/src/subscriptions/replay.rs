@@ -1,9 +1,8 @@
 //! Sends a subscriber's session the messages that it has missed, from the room's archive and before any newer ones.
 //!
-//! Such a session is a *follower*, and `key` is its id. Its `position` is the place in the room's archive up to which it has been
-//! sent everything. A message is *announced* once the room has broadcast it, which happens after its commit, and the room's *live
-//! position* is that of the last announced message. *Markers* are messages that only report that another one was received or
-//! read.
+//! `key` identifies this follower. Its `position` is the place in the room's archive up to which it has been sent everything. A
+//! message is *announced* once the room has broadcast it, which happens after its commit, and the room's *live position* is that
+//! of the last announced message. *Markers* are messages that only report that another one was received or read.
 //!
 //! While a follower is behind the live position, it gets no live messages. `replay` reads one page in the background, so that the
 //! room does not wait for the database. The page comes back as a job for the room's task, where `send_page` sends it and calls

@@ -1,6 +1,6 @@
 //! The requests of MUC/Sub: subscribing, unsubscribing, and listing the subscriptions of a room or an account.
 //!
-//! A subscription is stored in the account's *row* of the room's affiliations. Its *nodes* are the kinds of event that it gets,
+//! A subscription is stored in the account's row of the room's affiliations. Its *nodes* are the kinds of event that it gets,
 //! such as messages or subject changes.
 //!
 //! A change takes several steps, because `Room` does no I/O. `subscription_request` checks what the room knows, and adds an

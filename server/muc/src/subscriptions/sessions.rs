@@ -143,9 +143,9 @@ impl Shared {
     /// Makes a session's seats match the stored subscriptions, and tells its client about changes that it has not made itself.
     /// Returns the seats to report to their rooms: the new ones, and that of the room which `Follow::Changed` names.
     ///
-    /// The *turn* is a permit that limits how many sessions read the database at once. Seats without a subscription belong to
-    /// joined rooms, and stay as they are. A subscription is *replayable* if the archive has all its events. Every subscription
-    /// has a nickname, so an event without one announces its end.
+    /// The turn limits how many sessions read the database at once. Seats without a subscription belong to joined rooms, and stay
+    /// as they are. A subscription is *replayable* if the archive has all its events. Every subscription has a nickname, so an
+    /// event without one announces its end.
     async fn update_seats(
         &self,
         session: &SessionHandle,

@@ -1,7 +1,7 @@
 //! Tests the indexes that keep joins and catching up from visiting every occupant.
 //!
 //! A *granted* role is one that does not follow from the occupant's affiliation. `notable` is the index of the occupants who have
-//! one, or whose presence is broadcast in a room that hides ordinary occupants. A *step* is the number of a broadcast.
+//! one, or whose presence is broadcast in a room that hides ordinary occupants.
 
 use super::*;
 use crate::read_position::PRESENCES_MAX;
