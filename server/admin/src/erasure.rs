@@ -2,7 +2,7 @@
 //!
 //! Each erasure is an entry in the [`list`], which is in the database. Every server also keeps a copy in a file in its data
 //! directory, because a restored database lacks the entries that are newer than the backup. `list::merge` adds to each side what
-//! only the other has. An entry that it adds to the database is *due*: the erasure has to be applied again. `list::read` with
+//! only the other has. An entry that it adds to the database is due, so that the erasure is applied again. `list::read` with
 //! `true` returns only the due entries.
 //!
 //! After a restore, `disable_restored_accounts` locks the affected accounts before the server accepts connections, and

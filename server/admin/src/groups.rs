@@ -1,8 +1,7 @@
 //! Shared groups: applies their changes, and those of profiles, to the rooms, bookmarks and nicknames of accounts.
 //!
-//! Changing a group marks its old and new accounts as *due* for an update, in the same transaction. The keeper (the one server in
-//! a cluster that runs maintenance) then asks each due account's home (the server that has the account) to apply its current
-//! groups. An account stays due until that has succeeded, so a crash only delays the update.
+//! Changing a group marks its old and new accounts as due for an update, in the same transaction. The keeper then asks each due
+//! account's home to apply its current groups. An account stays due until that has succeeded, so a crash only delays the update.
 
 pub(crate) mod directory;
 pub(crate) mod rooms;

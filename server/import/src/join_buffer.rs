@@ -1,6 +1,6 @@
 //! Temporary storage for rows that must be joined with rows of another table, which may come earlier or later in the dump.
 //!
-//! These *held* rows are in an SQLite database that disappears with the process, so memory use does not grow with the dump.
+//! These rows are in an SQLite database that disappears with the process, so memory use does not grow with the dump.
 
 use rusqlite::{Connection, params};
 

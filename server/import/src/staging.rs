@@ -2,9 +2,8 @@
 //!
 //! SQLite creates the file with private permissions and unlinks it at once, so no password stays behind after `kill -9`.
 //!
-//! The readers of other servers' data pass each record to the sink with its *owner*: an account, a room or, with an empty name,
-//! the host. A *source* is one path on the command line. Records that cannot be imported are *skipped*, and counted for the
-//! report.
+//! The readers of other servers' data pass each record to the sink with its owner, whose name is empty if it is the host. A
+//! *source* is one path on the command line. Records that cannot be imported are *skipped*, and counted for the report.
 //!
 //! An import can be repeated, and then removes what the old server no longer has. That is safe only if the data is complete, so
 //! this file also records which kinds of data a source *covers*, that is, contains completely, and which kinds are *unread*

@@ -6,8 +6,7 @@
 //! A user *logs in* with a password, or *signs in* at an OpenID Connect provider. An *account source* is an external system, such
 //! as LDAP or that provider, which authenticates a host's users.
 //!
-//! A *device password* is an additional, generated password for one device, which can be revoked separately. `Clients` returns
-//! these passwords (`is_password`) in one list with the apps that have logged in, and revokes both kinds.
+//! `Clients` returns device passwords (`is_password`) in one list with the apps that have logged in, and revokes both kinds.
 
 use std::sync::Arc;
 

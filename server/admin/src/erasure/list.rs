@@ -1,7 +1,7 @@
 //! The list of erased accounts.
 //!
 //! The list is in the database, which all members share. Restoring a backup loses its newest entries, so every server also keeps
-//! a copy in its data directory. An entry that only such a copy has is marked as *due*: its erasure must be repeated.
+//! a copy in its data directory. An entry that only such a copy has is marked as due, so that its erasure is repeated.
 
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -3,10 +3,9 @@
 //! A *grant* records what a group has given one account in one room, so that only that is taken back later. An account's grants
 //! are stored as JSON in `GroupProgress::rooms`.
 //!
-//! After its groups have changed, an account is *due* for an update, which has two steps. First, the keeper (the cluster member
-//! that runs maintenance) calls `prepare_rooms` for a batch of due accounts, which changes their affiliations in bulk and renames
-//! rooms. Then the member that serves each account calls `apply_rooms`, which edits the bookmarks and changes any affiliation
-//! that the first step has not.
+//! After its groups have changed, an account is due for an update, which has two steps. First, the keeper calls `prepare_rooms`
+//! for a batch of due accounts, which changes their affiliations in bulk and renames rooms. Then the member that serves each
+//! account calls `apply_rooms`, which edits the bookmarks and changes any affiliation that the first step has not.
 //!
 //! `GroupProgress::changed` is the number of the last change to the account's groups. `group_progress_put` stores the grants
 //! together with the number of the last change that has been applied, and the account stays due while that is lower. This file

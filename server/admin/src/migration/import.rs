@@ -1,11 +1,10 @@
-//! Stores the records that `eider import` has read from another server, without sending stanzas or calling hooks. A *pass* is one
-//! run of that command. It sends records in batches, each for one *owner*: an account or a room.
+//! Stores the records that `eider import` has read from another server, without sending stanzas or calling hooks. Each pass sends
+//! records in batches, each for one owner.
 //!
 //! A batch can be repeated at any time. Messages are deduplicated by their old ids (`messages.rs`). Other records become
-//! key-value pairs, each with a *mark*: a stored digest of the value that was last imported (`merge.rs`).
+//! key-value pairs, each with a mark (`merge.rs`).
 //!
-//! A mark also names the last pass that contained its value. After an owner's last batch, a value whose mark is from another pass
-//! is *stale*: the old server no longer has it, so it is removed (`removals.rs`).
+//! After an owner's last batch, values with a stale mark are removed, because the old server no longer has them (`removals.rs`).
 //!
 //! The `ImportOutcome` lists records by their index in the batch: as `stored`, as `skipped` with a reason, or in `notes` if they
 //! were stored with a change. A record that is neither stored nor skipped had been imported before.

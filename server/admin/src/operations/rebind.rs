@@ -1,5 +1,5 @@
-//! The operation behind `eider user rebind`. An account from an external source, such as LDAP, is bound to a person's permanent
-//! id there, which is stored as its *subject*. This binds it to the id of whoever has its user name now.
+//! The operation behind `eider user rebind`. It binds an account from an external source, such as LDAP, to the subject of whoever
+//! has its user name now.
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};

@@ -7,9 +7,9 @@
 //! result. A dry run returns only that description. By default, an import only adds accounts, names and group members.
 //!
 //! With `match_groups`, it also makes the existing groups match the list, for example a school's classes in a new year. It then
-//! renames groups, removes members, and disables *leavers*: enabled accounts that the list lacks or marks as disabled. Only
-//! confirmed changes are made. The plan *proposes* some of them, which `confirm_proposed` confirms together. The others must be
-//! confirmed by name, because a list need not cover the whole host. An *absent* group is one of which no member has a row.
+//! renames groups, removes members, and disables leavers. Only confirmed changes are made. The plan *proposes* some of them,
+//! which `confirm_proposed` confirms together. The others must be confirmed by name, because a list need not cover the whole
+//! host. An *absent* group is one of which no member has a row.
 //!
 //! A row without a user name is matched to an account by the person's name, so it could match a *namesake*, another person with
 //! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set.

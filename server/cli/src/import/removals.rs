@@ -1,7 +1,7 @@
 //! Reports the records that a repeated import removes because the old server no longer has them. A dry run predicts them.
 //!
-//! *Staged* records are those that this import has read from the old server. Each has an *owner*: an account, a room or, with an
-//! empty name, the host.
+//! *Staged* records are those that this import has read from the old server. A record whose owner has an empty name belongs to
+//! the host.
 
 use std::collections::BTreeMap;
 

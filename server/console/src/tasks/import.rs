@@ -3,8 +3,8 @@
 //! Every step posts to `run`. It asks which sheet or encoding to use if that is ambiguous, and then shows a dry run as the
 //! preview. Only the preview's form has the field `confirmed`, which makes it import.
 //!
-//! With `match_groups`, the import also changes existing groups and disables *leavers*, the accounts that the file lacks or marks
-//! as disabled. The administrator confirms each of these in the preview. *Namesakes* are different people with the same name.
+//! With `match_groups`, the import also changes existing groups and disables leavers. The administrator confirms each of these in
+//! the preview. *Namesakes* are different people with the same name.
 
 use eider_admin::operations::spreadsheets::{GroupChangeKind, ImportedUsers, UserImport};
 use eider_admin::protocol::{Failure, FailureKind};

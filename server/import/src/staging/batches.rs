@@ -1,8 +1,7 @@
 //! Reads an owner's records back from the staging database, in batches for the server to import.
 //!
-//! The *staging* database is a temporary SQLite file that holds everything that was read from the old server. An *owner* is the
-//! account, room or host that a record belongs to. Its records are ordered by kind, then by time (`at`), and then by the order
-//! in which they were read (`seq`).
+//! The *staging* database is a temporary SQLite file that holds everything that was read from the old server. An owner's records
+//! are ordered by kind, then by time (`at`), and then by the order in which they were read (`seq`).
 
 use std::ops::RangeInclusive;
 

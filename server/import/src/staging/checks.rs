@@ -1,10 +1,9 @@
-//! Decides which accounts and rooms (*owners*) can be imported, and computes the totals that are checked before the import
-//! starts. It works on the temporary SQLite database that holds everything read from the old server.
+//! Decides which accounts and rooms can be imported, and computes the totals that are checked before the import starts. It works
+//! on the temporary SQLite database that holds everything read from the old server.
 //!
 //! The table `record` has one row for each piece of data, such as a contact or a message. `seq` numbers the rows in the order of
 //! reading. `key` identifies a record among those of its `owner` and `kind`, and `digest` is a fingerprint of its whole content.
-//! `file` and `line` say where it came from. Each row of the table `file` has the number of its *source*, which is one path on
-//! the command line.
+//! `file` and `line` say where it came from. Each row of the table `file` has the number of its source.
 //!
 //! In the table `owner`, `head` is the `seq` of the account or room record itself, or NULL if the data has none. `problem` is why
 //! the owner is skipped. `hashes` has a bit for each of the three SCRAM hashes with which the account can log in. All three are

@@ -4,8 +4,8 @@
 //! A source covers a kind on a host if it has a record of that kind there, or if its reader says so. That applies only to the
 //! owners of which the same source has records.
 //!
-//! A *source* is one path on the command line. The table `present` lists the kinds of which a source has records for an owner,
-//! `covered` the kinds that it covers, and `unread` those with skipped rows. An empty `name` stands for the whole host.
+//! The table `present` lists the kinds of which a source has records for an owner, `covered` the kinds that it covers, and
+//! `unread` those with skipped rows. An empty `name` stands for the whole host.
 
 use eider_xmpp::jid::prepare_localpart;
 use rusqlite::params;

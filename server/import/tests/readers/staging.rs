@@ -1,8 +1,8 @@
 //! Tests of `Staging`, the temporary database in which an import collects, merges and checks the records of another server.
 //!
-//! Each record has a `Kind` and an *owner*: an account, a room, or the host itself, which has an empty name and owns the shared
-//! groups. After `finish`, `owners` lists the importable owners page by page, and a `Cursor` reads one owner's records of a range
-//! of kinds in batches. A *skip* is an entry in the report about records that are left out.
+//! Each record has a `Kind` and an owner. The host itself has an empty name and owns the shared groups. After `finish`, `owners`
+//! lists the importable owners page by page, and a `Cursor` reads one owner's records of a range of kinds in batches. A *skip* is
+//! an entry in the report about records that are left out.
 
 use std::path::Path;
 

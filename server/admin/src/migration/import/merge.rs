@@ -1,7 +1,7 @@
 //! Decides which imported values to store. A value is replaced or removed only while Eider still has what the last import stored.
 //!
-//! To detect that, each imported value has a *mark*: its digest, and the last pass (run of `eider import`) that contained it. A
-//! value is written before its mark. If the process dies between the two, the next attempt finds the value and adds the mark.
+//! To detect that, each imported value has a mark. A value is written before its mark. If the process dies between the two, the
+//! next attempt finds the value and adds the mark.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -2,8 +2,8 @@
 //!
 //! Imported history gets its own range of archive positions, below the live rows (those that Eider archived itself). Messages
 //! that are newer than the first live row, and offline messages for an account that is in use, are appended instead. An offline
-//! message is stored only as a *debt*: a row that must still be delivered, and that archive queries do not return. Clients match
-//! it with its archived copy by the stanza-id.
+//! message is stored only as a debt, which archive queries do not return. Clients match it with its archived copy by the
+//! stanza-id.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::{Duration, Instant};
@@ -181,7 +181,7 @@ pub(super) async fn store(
         return Ok(());
     }
     let storage = owner.storage;
-    // Each offline message gets a *mark*, which records that this pass has found it. If a later pass does not find the message on
+    // Each offline message gets a mark, which records that this pass has found it. If a later pass does not find the message on
     // the old server, `removals.rs` cancels its delivery. The marks are written first, so that a crash leaves no message without
     // one. Their digest is never compared, but an empty one would delete the mark, so it is a dummy byte.
     let offline = messages.iter().filter(|old| old.is_offline);

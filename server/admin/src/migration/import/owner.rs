@@ -1,7 +1,7 @@
-//! Finds or creates the *owner* of an import batch: the account or room to which its records belong.
+//! Finds or creates the owner of an import batch.
 //!
-//! A database row, the name's *mark*, records that an import created the owner, and stays after the owner is removed. So a later
-//! import neither brings back what was removed on Eider, nor gives its history to someone else who has taken the name.
+//! A mark for the owner's name records that an import created the owner, and stays after the owner is removed. So a later import
+//! neither brings back what was removed on Eider, nor gives its history to someone else who has taken the name.
 
 use eider_base::clock;
 use eider_config::{Config, Host};

@@ -1,5 +1,5 @@
-//! Removes previously imported values that the old server no longer has, or lists them for a dry run. Each imported value has a
-//! *mark* with its digest and the last pass (run of `eider import`) that contained it. A mark from another pass is *stale*.
+//! Removes previously imported values that the old server no longer has, or lists them for a dry run. Such values have a stale
+//! mark.
 
 use eider_import::{Kind, Record};
 use eider_storage::{Error, ImportMark, Timestamp};

@@ -154,7 +154,7 @@ impl Route {
     }
 
     /// Whether a message to this recipient leaves a trace. That is false only for a room without an archive. An account without
-    /// one stores a *resend key* instead: a fingerprint of the message, by which a duplicate is recognised.
+    /// one stores a resend key instead, by which a duplicate is recognised.
     async fn keeps_messages(&self, context: &Context) -> Result<bool, Failure> {
         if !self.is_to_room() {
             return Ok(true);

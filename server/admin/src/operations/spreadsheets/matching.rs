@@ -1,12 +1,12 @@
 //! `--match-groups`: makes a host's groups match an imported list, for example a school's classes in a new year. It proposes
 //! changes, and applies only those that the administrator has confirmed.
 //!
-//! A group's *successor* is the listed group with largely the same people, such as 6a for last year's 5a. With a successor, a
-//! group keeps its name (`Update`) or changes it (`Rename`). Without one, it gives up its name if other people are listed under
-//! it (`Retire`). Otherwise some of its members are listed in other groups or in none (`Unlisted`), or none of them has a row
-//! (`Absent`). A group whose members come from the host's directory (`from_directory`) is never changed.
+//! With a successor (`succession.rs`), a group keeps its name (`Update`) or changes it (`Rename`). Without one, it gives up its
+//! name if other people are listed under it (`Retire`). Otherwise some of its members are listed in other groups or in none
+//! (`Unlisted`), or none of them has a row (`Absent`). A group whose members come from the host's directory (`from_directory`) is
+//! never changed.
 //!
-//! A *leaver* is an enabled account that the list lacks or marks as disabled. If it is confirmed, the import disables it.
+//! If a leaver is confirmed, the import disables it.
 //!
 //! `Update`, `Rename` and `Retire` are *proposed*, and so are some leavers (the method `leavers` says which). `accepts_proposal`
 //! means that all proposed changes count as confirmed: the administrator has set `confirm_proposed`, or this is a dry run that

@@ -3,8 +3,7 @@
 //!
 //! By default, an import only adds accounts, names and group members. With `match_groups`, `matching::apply` also makes the
 //! existing groups match the list, for example a school's classes in a new year. It renames groups, removes members, and finds
-//! the *leavers*: enabled accounts that the list lacks or marks as disabled. These changes apply only as far as the administrator
-//! has confirmed them.
+//! the leavers. These changes apply only as far as the administrator has confirmed them.
 //!
 //! A `Group` describes a shared group as it will be after the import. Its `stored_name` is its name before the import, or `None`
 //! if it is new, and `former_name` returns that name only if it changes. `joining` and `leaving` are the changes of its members.

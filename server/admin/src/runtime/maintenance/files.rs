@@ -1,9 +1,9 @@
 //! Maintenance of uploaded files. It registers files that clients uploaded directly to a bucket, and deletes expired files. It
 //! also cleans up files without a database row and rows without a file, which a crash or a manual change can leave behind.
 //!
-//! A *slot* here is an upload slot (XEP-0363): a row that is created before its file is uploaded. An *arrival* is a file that a
-//! client has put in the bucket under a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its
-//! row as stored. `now` is `None` until the system clock has run for an hour without a jump, and nothing is then deleted by age.
+//! An upload slot's row is created before its file is uploaded. An *arrival* is a file that a client has put in the bucket under
+//! a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its row as stored. `now` is `None`
+//! until the system clock has run for an hour without a jump, and nothing is then deleted by age.
 
 use std::collections::HashSet;
 use std::sync::Arc;
