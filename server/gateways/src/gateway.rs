@@ -12,8 +12,8 @@
 //! has answered a later ping. If the connection breaks first, the stanza is put back into its line. Only one connection at a time
 //! can have unconfirmed stanzas from a line, which keeps them in order when a share moves to another connection.
 //!
-//! Messages that must reach the component are also stored in the *outbox*, a database table, until they are confirmed. They have
-//! an `outbox_seq`, and are accepted even if the component has been disconnected for long.
+//! Messages that must reach the component are also stored in the outbox until they are confirmed. They have an `outbox_seq`, and
+//! are accepted even if the component has been disconnected for long.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasher as _;

@@ -1,8 +1,8 @@
 //! XEP-0114: external components, such as gateways, which serve their own domains through this server.
 //!
 //! A component is treated like a remote server: its users are federated users, and messages that must reach it are stored in the
-//! *outbox*, a database table, until it confirms them. Only the transport differs. Stanzas from all local domains share the
-//! component's connections ([`gateway`]), and [`balance`] chooses the connection for each stanza.
+//! outbox until it confirms them. Only the transport differs. Stanzas from all local domains share the component's connections
+//! ([`gateway`]), and [`balance`] chooses the connection for each stanza.
 
 mod balance;
 mod connecting;

@@ -6,8 +6,8 @@
 //! stanzas from one local domain to one of the component's domains, either of one share or in answer to one connection's
 //! requests. It is *unassigned* while it has stanzas to send but no connection that would take them.
 //!
-//! The *outbox* is the database table of messages that a component has not confirmed yet. Those messages have an `outbox_seq`,
-//! and wait up to `federation.message_seconds`. All other stanzas exist only in memory, and wait only for `RECONNECT_GRACE`.
+//! Messages in the outbox have an `outbox_seq`, and wait up to `federation.message_seconds`. All other stanzas exist only in
+//! memory, and wait only for `RECONNECT_GRACE`.
 
 use std::sync::Arc;
 use std::time::Duration;

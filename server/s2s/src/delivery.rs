@@ -1,8 +1,8 @@
 //! Delivery from one local domain to one remote domain: one stream at a time, and one connection attempt for all queued stanzas.
 //!
 //! The stream is one that this server opened, or a bidirectional one that the remote server opened (XEP-0288). The stream reads
-//! from the queue itself. The pair's task does the work that needs the database or DNS. Messages also stay in the database, in
-//! the *outbox*, until they are confirmed.
+//! from the queue itself. The pair's task does the work that needs the database or DNS. Messages also stay in the outbox until
+//! they are confirmed.
 //!
 //! Only a stanza that is in the outbox has an `outbox_seq`. Such stanzas are retried until they expire. All others get one
 //! connection attempt, and are *bounced* (returned to their senders with an error) if it fails. The outbox can hold more messages

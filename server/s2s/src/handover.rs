@@ -1,4 +1,4 @@
-//! Hands an incoming server stream over to the cluster member that serves its remote domain, the domain's *home*.
+//! Hands an incoming server stream over to the home of its remote domain.
 //!
 //! Any member can accept the stream, and learns the domain from the header that follows the TLS handshake. Only the domain's home
 //! can send answers on the same stream (XEP-0288).

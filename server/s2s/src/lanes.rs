@@ -1,8 +1,8 @@
 //! RFC 6120 §10.1: keeps the stanzas of one incoming stream in order where the order matters.
 //!
 //! A stanza waits for earlier ones from the same sender, and for earlier ones that concern the same account or room. Unrelated
-//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users. A *lane* is the
-//! queue for one bare JID. Stanzas are numbered in the order of arrival.
+//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users. Each bare JID
+//! has a lane. Stanzas are numbered in the order of arrival.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, VecDeque};

@@ -4,8 +4,8 @@
 //! stream that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]). Messages are
 //! also stored in the database, in the [`outbox`], until the remote server confirms them.
 //!
-//! In a cluster, all this runs on the one member that serves the remote domain, its *home*. [`handover`] forwards incoming
-//! streams to that member, and [`moving`] takes and releases domains when they move between members.
+//! In a cluster, all this runs on the remote domain's home. [`handover`] forwards incoming streams to that member, and [`moving`]
+//! takes and releases domains when they move between members.
 
 pub mod channel;
 mod delivery;

@@ -1,5 +1,5 @@
-//! Starts and stops serving remote domains: at startup, and when their *slot* (a group of domains) moves between cluster members.
-//! Unconfirmed messages are in the *outbox* in the database, from which the next member sends them.
+//! Starts and stops serving remote domains: at startup, and when their slot moves between cluster members. Unconfirmed messages
+//! are in the outbox, from which the next member sends them.
 
 use std::sync::Arc;
 use std::time::Duration;

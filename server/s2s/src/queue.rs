@@ -3,9 +3,9 @@
 //! The consumer calls `take` to send a stanza, and `done` once it is confirmed. If the stream breaks first, `put_back` returns
 //! the stanza to the queue.
 //!
-//! Important messages are also *stored* in the *outbox* in the database, under the sequence number `Outbound::outbox_seq`. If one
-//! does not fit into the queue, it stays only in the outbox, and so do all later ones, to keep their order. When there is room
-//! again, the consumer reads the outbox from `stored_from` on, and passes the messages to `refill`.
+//! Important messages are also *stored* in the outbox under the sequence number `Outbound::outbox_seq`. If one does not fit into
+//! the queue, it stays only in the outbox, and so do all later ones, to keep their order. When there is room again, the consumer
+//! reads the outbox from `stored_from` on, and passes the messages to `refill`.
 //!
 //! A stanza may itself be the reason why a stream breaks. The *suspects* are therefore resent one at a time, in one of two ways.
 //! Federation counts the breaks for the whole queue and calls `send_singly`, which makes `take` enforce it. A component's writer

@@ -1,8 +1,8 @@
 //! The sending side of a server stream. A stanza is kept until the remote server confirms it, and is otherwise sent again on the
 //! next stream.
 //!
-//! A *pair* is a local and a remote domain with their queue. Important messages are also stored in the *outbox* in the database,
-//! under the number `outbound.outbox_seq`, and are deleted from there once they are confirmed.
+//! A *pair* is a local and a remote domain with their queue. Important messages are also stored in the outbox under the number
+//! `outbound.outbox_seq`, and are deleted from there once they are confirmed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

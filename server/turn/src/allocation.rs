@@ -1,8 +1,7 @@
 //! Allocations (RFC 8656 §6), with their permissions (§9) and channels (§12).
 //!
-//! An *allocation* is a UDP port that the relay holds for one client, to exchange datagrams with *peers*, the other parties of a
-//! call. A *permission* admits one peer's IP address. A *channel* is a number that replaces a peer's address in relayed messages.
-//! Channels, links and peers here are unrelated to those of a cluster.
+//! A *channel* is a number that replaces a peer's address in relayed messages. Channels, links and peers here are unrelated to
+//! those of a cluster.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};

@@ -1,8 +1,7 @@
 //! Relays datagrams between clients and peers (RFC 8656 §11, §12).
 //!
-//! A client's *allocation* is its UDP port on the relay, and a *peer* is the other party of its call. Between client and relay, a
-//! datagram is wrapped either in channel data, which names the peer by a number, or in a Send or Data indication, which has the
-//! peer's address.
+//! Between client and relay, a datagram is wrapped either in channel data, which names the peer by a number, or in a Send or Data
+//! indication, which has the peer's address.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

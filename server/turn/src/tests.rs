@@ -1,8 +1,5 @@
 //! The relay's rules, with messages passed to it directly and with real relay ports on loopback.
 //!
-//! In TURN (RFC 8656), a client requests an *allocation*: a port on the relay, through which it exchanges datagrams with *peers*.
-//! It needs a *permission* for each peer's IP address, and can bind a *channel* number to a peer for shorter messages.
-//!
 //! Nothing here waits for a timeout in real time. That a datagram was dropped is shown by a later one arriving first.
 //!
 //! Errors are STUN codes: 400 Bad Request, 401 Unauthorized, 403 Forbidden, 420 Unknown Attribute, 437 Allocation Mismatch,

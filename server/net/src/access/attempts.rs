@@ -5,8 +5,8 @@
 //! `cluster_sync.rs` shares the results with other cluster members.
 //!
 //! Many clients try each SASL mechanism in turn with the same password, which is one *round*. One `Attempt` covers the whole
-//! round. A *mark* is a hash by which a repeated wrong password is recognised. SCRAM does not reveal the password, so such a
-//! failure is marked by its time instead.
+//! round. A repeated wrong password is recognised by its `Mark`. SCRAM does not reveal the password, so such a failure is marked
+//! by its time instead.
 //!
 //! A forgotten device that keeps retrying an old password would use up the limit and lock the account's owner out. Its retries
 //! are therefore *paced*. After the first few failures, each additional one yields a period, `expected_for`, that grows with the

@@ -1,5 +1,5 @@
-//! The login attempts on one stream. Many clients try every mechanism in turn with the same password, which must count only once.
-//! Such a sequence of mechanisms is a *round*.
+//! The login attempts on one stream. Many clients try every mechanism in turn with the same password, and such a round must count
+//! only once.
 
 use std::num::NonZeroU32;
 use std::time::Instant;

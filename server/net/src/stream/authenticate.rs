@@ -1,9 +1,9 @@
 //! RFC 6120 §6.3: verifies the credentials for each SASL mechanism, then decides whether the account may log in.
 //!
 //! `self.attempt` is the current login attempt, which counts against the limits on wrong passwords and may have to wait for its
-//! *turn*. `self.stream_attempts` records the mechanisms and wrong SCRAM proofs of this connection, so that one password tried
-//! with several mechanisms counts once. A *device password* is an additional password for one device. After a login in which the
-//! host's account source had no part, `confirm` checks, if necessary, that the source still accepts the account.
+//! turn. `self.stream_attempts` records the mechanisms and wrong SCRAM proofs of this connection, so that one password tried with
+//! several mechanisms counts once. After a login in which the host's account source had no part, `confirm` checks, if necessary,
+//! that the source still accepts the account.
 
 use std::time::Instant;
 

@@ -1,17 +1,16 @@
 //! The checks that logins on a stream and on the account page share: the limits on attempts, the password and the access rules.
 //!
 //! A check starts an `Attempt` (`begin`), to which the limits of `access/attempts.rs` apply. After several failures, the attempt
-//! may have to wait for its *turn*, which slows down a client that keeps retrying. Once a limit is reached, right and wrong
-//! passwords get the same response. A *mark* is a fingerprint of a password, by which one that has failed recently is recognised.
-//! Such a repetition is delayed, but not counted again.
+//! may have to wait for its turn, which slows down a client that keeps retrying. Once a limit is reached, right and wrong
+//! passwords get the same response. A password that has failed recently is recognised by its mark. Such a repetition is delayed,
+//! but not counted again.
 //!
-//! Many clients try each SASL mechanism in turn with the same password, which is one *round*. With SCRAM, a client sends only a
-//! *proof* that it knows the password, so each failed proof counts as a wrong password of its own, and the stream keeps it. If
-//! the client then sends a password with PLAIN, the proofs are tested against it. The failures of those that match are
-//! *retracted*, so that one wrong password counts only once.
+//! A client may try the same password with several SASL mechanisms. With SCRAM, a client sends only a *proof* that it knows the
+//! password, so each failed proof counts as a wrong password of its own, and the stream keeps it. If the client then sends a
+//! password with PLAIN, the proofs are tested against it. The failures of those that match are *retracted*, so that one wrong
+//! password counts only once.
 //!
-//! A *source* is an external system, such as LDAP, that checks a host's passwords. A *device password* is an additional,
-//! generated password for one device, which this server checks itself.
+//! This server checks device passwords itself, even if an account source checks the host's other passwords.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;

@@ -1,8 +1,5 @@
 //! The background task that sends the queued notifications of the pubsub nodes for which this server is responsible (see
 //! `homes.rs`). Each node's events are sent in order. Several nodes are served concurrently, and they take turns.
-//!
-//! A *slot* is a group of pubsub nodes that move between cluster members together. Its *home* is the server process (*run*) that
-//! currently serves it.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! has recently logged in from the address, the address is *known*. Such attempts have separate histories, so that guessing from
 //! other addresses cannot lock the owner out.
 //!
-//! A *mark* identifies a failure within a history, so that a report that arrives twice counts once. It is a hash of the wrong
+//! A mark identifies a failure within a history, so that a report that arrives twice counts once. It is a hash of the wrong
 //! password, or of the attempt's time if the password is unknown, as with SCRAM.
 
 use std::collections::hash_map::DefaultHasher;

@@ -2,9 +2,9 @@
 //!
 //! A *forgotten device* keeps retrying an old password. Under a plain limit it uses up the allowed failures, and locks the
 //! account's owner out. `Attempts` therefore *paces* such retries: it delays the response to a failure, and makes the next
-//! attempt wait for its *turn* before the password is checked. The wait ends early if more clients arrive than have failed,
-//! because one of them may be the owner. The tests check that the owner gets in sooner with pacing, and that an attacker gets
-//! no more guesses.
+//! attempt wait for its turn before the password is checked. The wait ends early if more clients arrive than have failed, because
+//! one of them may be the owner. The tests check that the owner gets in sooner with pacing, and that an attacker gets no more
+//! guesses.
 //!
 //! No real time passes. A queue holds the time of each client's next step, and the simulation jumps from one to the next.
 //!

@@ -2,7 +2,7 @@
 //!
 //! An address from which an account has logged in is *known* for that account. Failures from known addresses are counted
 //! separately, both for the account and for the address. `failed` returns `Ok` with the delay of the response, or `Err` with the
-//! time to wait if a limit was already reached. A *mark* identifies a wrong password.
+//! time to wait if a limit was already reached.
 
 use super::*;
 

@@ -8,8 +8,8 @@
 //! until the oldest failure expires. An address from which an account has logged in is *known*, and has a separate count for that
 //! account, so that guessing from other addresses cannot lock the user out.
 //!
-//! A *mark* is a hash that identifies a wrong password. If the same password is tried again, it does not count as another
-//! failure. A report has the number of these repetitions in `again`.
+//! If the same wrong password is tried again, it does not count as another failure. A report has the number of these repetitions
+//! in `again`.
 
 use std::sync::Arc;
 
