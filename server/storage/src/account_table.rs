@@ -100,9 +100,9 @@ async fn from_postgres(
     [name, host]: [String; 2],
 ) -> Result<Vec<AccountRow>, Error> {
     let statement = sqlx::query(AssertSqlSafe(query)).bind(name).bind(host);
-    let mut lease = pool.acquire().await?;
+    let mut pooled = pool.acquire().await?;
     let mut rows = Vec::new();
-    for row in lease.all(statement).await? {
+    for row in pooled.all(statement).await? {
         let json = row.try_get::<String, _>(0).ok();
         let row = json.and_then(|json| serde_json::from_str::<AccountRow>(&json).ok());
         rows.push(row.ok_or_else(|| Error::Other("a row cannot be read".into()))?);

@@ -8,7 +8,7 @@
 //! *risky* rows are written one at a time. `LeftOut` records those that fail, together with the rows that depend on them, so that
 //! they can be reported and left out of the comparison.
 //!
-//! A `Lease` is a PostgreSQL connection. `MovedRows` reads the rows that have moved to archive databases, as if they were still
+//! A `PooledConnection` is a PostgreSQL connection. `MovedRows` reads the rows that have moved to archive databases, as if they were still
 //! in the main one. `TABLES[0]` is the key-value table `meta`.
 
 mod bulk_load;
@@ -20,7 +20,7 @@ use rusqlite::Connection;
 
 use crate::backup_file::{self, BackupFile};
 use crate::postgres::archive_databases::snapshot::MovedRows;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::progress::Meter;
 use crate::sqlite::maintenance::open_to_read;
@@ -71,8 +71,8 @@ async fn copy_and_finish(
     let mut target = Side::target(to).await?;
     let source_name = name(from);
     let result = run(&mut source, &mut target, &source_name, progress).await;
-    if let Side::Postgres(mut lease, _) = source {
-        lease.end(Ok(())).await?;
+    if let Side::Postgres(mut pooled, _) = source {
+        pooled.end(Ok(())).await?;
     }
     let counts = result?;
     target.finish_copy(final_statements).await?;
@@ -121,7 +121,7 @@ pub async fn check_restorable(to: &Config) -> Result<(), Error> {
 
 /// Writes the snapshot of `source` to a new backup file, which is flushed to disk when this returns.
 pub(crate) async fn to_file(
-    source: &mut Lease,
+    source: &mut PooledConnection,
     moved: &mut MovedRows,
     target: &Path,
     progress: Progress<'_>,
@@ -158,7 +158,7 @@ pub(crate) async fn to_file(
 
 /// Reads the next batch of a table after the row `last`, and advances `last`. Returns `None` at the end of the table.
 async fn next_postgres_batch(
-    source: &mut Lease,
+    source: &mut PooledConnection,
     moved: &mut MovedRows,
     table: &'static Table,
     last: &mut Option<Vec<Cell>>,
@@ -192,7 +192,7 @@ fn name(config: &Config) -> String {
 enum Side {
     /// `None` only while `blocking` has passed the connection to another thread.
     Sqlite(Option<Connection>),
-    Postgres(Lease, MovedRows),
+    Postgres(PooledConnection, MovedRows),
 }
 
 /// Runs blocking work on the side's connection.
@@ -231,16 +231,16 @@ impl Side {
                 Ok(Side::Sqlite(Some(connection)))
             }
             Config::Postgres(postgres) => {
-                let mut lease = Postgres::console_exclusive(postgres).await?;
-                if !READABLE_SCHEMAS.contains(&postgres_migrate::version(&mut lease).await?) {
+                let mut pooled = Postgres::console_exclusive(postgres).await?;
+                if !READABLE_SCHEMAS.contains(&postgres_migrate::version(&mut pooled).await?) {
                     return Err(Error::Other(
                         "the database has a schema that this version cannot read; use the version of Eider that \
                          created it".into(),
                     ));
                 }
-                lease.begin_snapshot().await?;
-                let moved = MovedRows::open(&mut lease, postgres).await?;
-                Ok(Side::Postgres(lease, moved))
+                pooled.begin_snapshot().await?;
+                let moved = MovedRows::open(&mut pooled, postgres).await?;
+                Ok(Side::Postgres(pooled, moved))
             }
         }
     }
@@ -253,9 +253,9 @@ impl Side {
                 Ok(Side::Sqlite(Some(connection)))
             }
             Config::Postgres(postgres) => {
-                let mut lease = Postgres::console_exclusive(postgres).await?;
-                postgres_migrate::run(&mut lease).await?;
-                Ok(Side::Postgres(lease, MovedRows::default()))
+                let mut pooled = Postgres::console_exclusive(postgres).await?;
+                postgres_migrate::run(&mut pooled).await?;
+                Ok(Side::Postgres(pooled, MovedRows::default()))
             }
         }
     }
@@ -272,14 +272,14 @@ impl Side {
                 })
                 .await
             }
-            Side::Postgres(lease, moved) => moved.batch(lease, table, after.as_deref()).await,
+            Side::Postgres(pooled, moved) => moved.batch(pooled, table, after.as_deref()).await,
         }
     }
 
     async fn last_key(&mut self, table: &'static Table) -> Result<Option<Vec<Cell>>, Error> {
         match self {
             Side::Sqlite(side) => blocking(side, move |c| sqlite_tables::last_key(c, table)).await,
-            Side::Postgres(lease, _) => postgres_tables::last_key(lease, table).await,
+            Side::Postgres(pooled, _) => postgres_tables::last_key(pooled, table).await,
         }
     }
 
@@ -288,19 +288,19 @@ impl Side {
             Side::Sqlite(side) => {
                 blocking(side, move |c| sqlite_tables::write(c, table, &rows)).await
             }
-            Side::Postgres(lease, _) => {
+            Side::Postgres(pooled, _) => {
                 if table.name == "archive" {
                     // Creates the monthly partitions that these rows need.
-                    postgres_tables::prepare_months(lease, &rows).await?;
+                    postgres_tables::prepare_months(pooled, &rows).await?;
                 }
-                lease.begin().await?;
+                pooled.begin().await?;
                 // A crash loses only whole batches, which the resumed copy writes again.
                 let async_commit = sqlx::query("SET LOCAL synchronous_commit = off");
-                let result = match lease.execute(async_commit).await {
-                    Ok(_) => postgres_tables::write(lease, table, &rows).await,
+                let result = match pooled.execute(async_commit).await {
+                    Ok(_) => postgres_tables::write(pooled, table, &rows).await,
                     Err(error) => Err(error),
                 };
-                lease.end(result).await
+                pooled.end(result).await
             }
         }
     }
@@ -309,7 +309,7 @@ impl Side {
     async fn sequences(&mut self) -> Result<Vec<i64>, Error> {
         match self {
             Side::Sqlite(side) => blocking(side, sqlite_tables::sequences).await,
-            Side::Postgres(lease, _) => postgres_tables::sequences(lease).await,
+            Side::Postgres(pooled, _) => postgres_tables::sequences(pooled).await,
         }
     }
 
@@ -318,15 +318,15 @@ impl Side {
             Side::Sqlite(side) => {
                 blocking(side, move |c| sqlite_tables::set_sequences(c, &greatest)).await
             }
-            Side::Postgres(lease, _) => postgres_tables::set_sequences(lease, &greatest).await,
+            Side::Postgres(pooled, _) => postgres_tables::set_sequences(pooled, &greatest).await,
         }
     }
 
     async fn row_total(&mut self) -> Result<u64, Error> {
         match self {
             Side::Sqlite(side) => blocking(side, sqlite_tables::row_total).await,
-            Side::Postgres(lease, moved) => {
-                Ok(postgres_tables::row_total(lease).await? + moved.row_total().await?)
+            Side::Postgres(pooled, moved) => {
+                Ok(postgres_tables::row_total(pooled).await? + moved.row_total().await?)
             }
         }
     }
@@ -369,16 +369,16 @@ impl Side {
                 })
                 .await
             }
-            Side::Postgres(lease, _) => {
-                lease.begin().await?;
+            Side::Postgres(pooled, _) => {
+                pooled.begin().await?;
                 let mut result = Ok(());
                 for statement in statements {
                     if result.is_ok() {
                         let statement = sqlx::query(sqlx::AssertSqlSafe(statement));
-                        result = lease.execute(statement).await.map(drop);
+                        result = pooled.execute(statement).await.map(drop);
                     }
                 }
-                lease.end(result).await
+                pooled.end(result).await
             }
         }
     }

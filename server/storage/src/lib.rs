@@ -18,6 +18,7 @@ mod captchas;
 mod clients;
 mod clock_steps;
 mod codec;
+mod commit_outcomes;
 mod config;
 mod conversations;
 mod copy;
@@ -31,7 +32,6 @@ mod hooks;
 mod idempotency;
 mod imports;
 mod invitations;
-mod ledger;
 mod maintenance;
 mod metric_history;
 mod missing_keys;
@@ -204,8 +204,8 @@ pub async fn exists(config: &Config) -> Result<bool, Error> {
             .try_exists()
             .map_err(|error| Error::Unavailable(format!("{}: {error}", config.path.display()))),
         Config::Postgres(config) => {
-            let mut lease = postgres::Postgres::console(config).await?;
-            Ok(postgres::migrate::version(&mut lease).await? > 0)
+            let mut pooled = postgres::Postgres::console(config).await?;
+            Ok(postgres::migrate::version(&mut pooled).await? > 0)
         }
     }
 }

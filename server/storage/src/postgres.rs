@@ -1,5 +1,5 @@
 //! The PostgreSQL engine: separate pools for logins, archive queries and long operations, and one connection that writes the
-//! archive. A `Lease` is a connection borrowed from a pool, and is unrelated to a cluster member's lease.
+//! archive. A `PooledConnection` is a connection borrowed from a pool, and is unrelated to a cluster member's pooled.
 
 mod access;
 mod accounts;
@@ -64,7 +64,7 @@ use crate::{Error, PostgresConfig};
 use archive_databases::{ArchiveDatabases, MOVER_CONNECTIONS};
 use connection::{Setup, error};
 use fence::Membership;
-use pool::{Lease, Pool, Statement};
+use pool::{Pool, PooledConnection, Statement};
 use replica::Replica;
 use word_index::Indexer;
 use writer::Writer;
@@ -109,14 +109,14 @@ impl Postgres {
         );
         // A migration may rewrite whole tables, or wait for another server's migration.
         let until = Instant::now() + maintenance::CONSOLE_DEADLINE;
-        let mut lease = console.acquire_until(until).await?;
+        let mut pooled = console.acquire_until(until).await?;
         let writer = Writer::start(quick.clone(), deadline);
         // Report that another server uses the database before changing or locking its tables.
-        if migrate::is_outdated(&mut lease).await? {
+        if migrate::is_outdated(&mut pooled).await? {
             writer.claim().await?;
         }
-        migrate::run(&mut lease).await?;
-        drop(lease);
+        migrate::run(&mut pooled).await?;
+        drop(pooled);
         let login = Pool::new("login", quick.clone(), config.login_connections, deadline);
         let replica = match &config.reader_url {
             Some(url) => {
@@ -148,7 +148,7 @@ impl Postgres {
     }
 
     /// Opens a dedicated connection for work that may take hours.
-    pub(crate) async fn console(config: &PostgresConfig) -> Result<Lease, Error> {
+    pub(crate) async fn console(config: &PostgresConfig) -> Result<PooledConnection, Error> {
         let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
         let pool = Pool::new("console", setup, 1, config.deadline);
         pool.acquire_until(Instant::now() + maintenance::CONSOLE_DEADLINE)
@@ -156,22 +156,24 @@ impl Postgres {
     }
 
     /// Opens a dedicated connection for a copy. It holds the writer's lock, so that no server can write meanwhile.
-    pub(crate) async fn console_exclusive(config: &PostgresConfig) -> Result<Lease, Error> {
-        let mut lease = Self::console(config).await?;
+    pub(crate) async fn console_exclusive(
+        config: &PostgresConfig,
+    ) -> Result<PooledConnection, Error> {
+        let mut pooled = Self::console(config).await?;
         let began = Instant::now();
-        while lock::take(lease.connection(), lock::DATABASE)
+        while lock::take(pooled.connection(), lock::DATABASE)
             .await?
             .is_none()
         {
             // A command that has just exited may still hold the lock.
             if began.elapsed() >= config.deadline
-                && let Some(holder) = lock::holder(lease.connection(), lock::DATABASE).await?
+                && let Some(holder) = lock::holder(pooled.connection(), lock::DATABASE).await?
             {
                 return Err(Error::InUse(holder));
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        Ok(lease)
+        Ok(pooled)
     }
 
     /// Runs a read-only statement, and returns all rows.
@@ -181,8 +183,8 @@ impl Postgres {
 
     /// Like `all`, for callers that are often cancelled. Cancelling the statement would close its connection.
     async fn all_to_completion(&self, statement: Statement<'static>) -> Result<Vec<PgRow>, Error> {
-        let mut lease = self.login.acquire().await?;
-        let read = tokio::spawn(async move { lease.all(statement).await });
+        let mut pooled = self.login.acquire().await?;
+        let read = tokio::spawn(async move { pooled.all(statement).await });
         read.await
             .map_err(|failure| Error::Unavailable(format!("a query was interrupted: {failure}")))?
     }
@@ -207,21 +209,21 @@ impl Postgres {
         self.login.acquire().await?.write(statement).await
     }
 
-    /// Begins a transaction on a connection from the login pool. End it with [`Lease::end`].
-    async fn begin(&self) -> Result<Lease, Error> {
+    /// Begins a transaction on a connection from the login pool. End it with [`PooledConnection::end`].
+    async fn begin(&self) -> Result<PooledConnection, Error> {
         self.begin_on(&self.login).await
     }
 
     /// Begins a transaction on the console pool, for maintenance that may take longer.
-    async fn begin_upkeep(&self) -> Result<Lease, Error> {
+    async fn begin_upkeep(&self) -> Result<PooledConnection, Error> {
         self.begin_on(&self.console).await
     }
 
-    async fn begin_on(&self, pool: &Arc<Pool>) -> Result<Lease, Error> {
+    async fn begin_on(&self, pool: &Arc<Pool>) -> Result<PooledConnection, Error> {
         self.check_not_taken_over()?;
-        let mut lease = pool.acquire().await?;
-        lease.begin().await?;
-        Ok(lease)
+        let mut pooled = pool.acquire().await?;
+        pooled.begin().await?;
+        Ok(pooled)
     }
 }
 

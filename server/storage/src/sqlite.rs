@@ -43,7 +43,7 @@ use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::ledger::CommitLedger;
+use crate::commit_outcomes::CommitOutcomes;
 use crate::{Error, SqliteConfig, Synchronous};
 use worker::{Outcome, Readers, Writer};
 
@@ -54,8 +54,8 @@ pub(crate) struct Sqlite {
     login: Readers,
     /// Pages of the archive, which may be slow.
     archive: Readers,
-    /// The outcomes of archive commits whose callers have timed out, by ticket. It is unrelated to the ledger of delivery debts.
-    ledger: Arc<Mutex<CommitLedger>>,
+    /// The outcomes of archive commits whose callers have timed out, by ticket.
+    outcomes: Arc<Mutex<CommitOutcomes>>,
     next_ticket: AtomicU64,
 }
 
@@ -74,7 +74,7 @@ impl Sqlite {
                 login: readers(config.login_readers, ConnectionPurpose::Login)?,
                 archive: readers(config.archive_readers, ConnectionPurpose::Archive)?,
                 config,
-                ledger: Arc::default(),
+                outcomes: Arc::default(),
                 next_ticket: AtomicU64::new(1),
             })
         })

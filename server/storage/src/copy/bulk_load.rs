@@ -39,7 +39,7 @@ impl Side {
             }
             // On PostgreSQL, each batch turns off `synchronous_commit` itself, because a pooler may share the connection. This
             // disables the trigger that records spans row by row (see `partitions`). They are recorded later instead.
-            Side::Postgres(lease, _) => crate::postgres::partitions::track_below(lease, 0).await,
+            Side::Postgres(pooled, _) => crate::postgres::partitions::track_below(pooled, 0).await,
         }
     }
 

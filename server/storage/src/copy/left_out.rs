@@ -105,8 +105,8 @@ async fn try_write(
     table: &'static Table,
     row: &[Cell],
 ) -> Result<Option<String>, Error> {
-    if let Side::Postgres(lease, _) = target
-        && postgres_tables::has(lease, table, row).await?
+    if let Side::Postgres(pooled, _) = target
+        && postgres_tables::has(pooled, table, row).await?
     {
         return Ok(None);
     }

@@ -1,7 +1,7 @@
 //! Accounts on PostgreSQL.
 //!
 //! An account's row in `archive_owner` has its watermark. Archive rows can share one row of `message`, whose `owners` counts
-//! them. A `Lease` is a connection borrowed from a pool. `events` are events for hooks, which are stored in the same transaction
+//! them. A `PooledConnection` is a connection borrowed from a pool. `events` are events for hooks, which are stored in the same transaction
 //! as their change.
 //!
 //! An account is removed in two stages, because its archive may be too large for one transaction. `remove` deletes the account
@@ -13,7 +13,7 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::archive_databases::erasure::record_removal;
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::{Postgres, flag, get, hooks, ids, scalar};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
@@ -141,12 +141,12 @@ impl Accounts for Postgres {
         if accounts_max.is_none() {
             return created(self.write_with(statement, events).await?);
         }
-        let mut lease = self.begin().await?;
-        let result = match create_within(&mut lease, statement, host, accounts_max).await {
-            Ok(id) => hooks::insert(&mut lease, events).await.map(|()| id),
+        let mut pooled = self.begin().await?;
+        let result = match create_within(&mut pooled, statement, host, accounts_max).await {
+            Ok(id) => hooks::insert(&mut pooled, events).await.map(|()| id),
             failed => failed,
         };
-        lease.end(result).await
+        pooled.end(result).await
     }
 
     async fn account_login(
@@ -213,17 +213,17 @@ impl Accounts for Postgres {
     }
 
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = remove(&mut lease, id).await;
-        let removed = hooks::end_with(&mut lease, result, events).await?;
-        drop(lease);
+        let mut pooled = self.begin().await?;
+        let result = remove(&mut pooled, id).await;
+        let removed = hooks::end_with(&mut pooled, result, events).await?;
+        drop(pooled);
         if removed {
             // The archive writer may have added rows for the account until now. The following steps delete those too.
             self.writer.forget(id).await?;
             loop {
-                let mut lease = self.begin().await?;
-                let result = remove_step(&mut lease, id).await;
-                if lease.end(result).await? == 0 {
+                let mut pooled = self.begin().await?;
+                let result = remove_step(&mut pooled, id).await;
+                if pooled.end(result).await? == 0 {
                     break;
                 }
             }
@@ -326,14 +326,14 @@ pub(super) fn create<'a>(
 /// Creates an account in a transaction, which must be rolled back after an error. The insert's trigger raises and locks the
 /// host's counter. The count therefore includes the new account, and concurrent transactions cannot exceed the limit.
 pub(super) async fn create_within(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     statement: Statement<'_>,
     host: &str,
     accounts_max: Option<u32>,
 ) -> Result<AccountId, Error> {
-    let id = created(lease.optional(statement).await?)?;
+    let id = created(pooled.optional(statement).await?)?;
     if let Some(max) = accounts_max {
-        let count = scalar::<i64>(lease.optional(sqlx::query(COUNT).bind(host)).await?)?;
+        let count = scalar::<i64>(pooled.optional(sqlx::query(COUNT).bind(host)).await?)?;
         if count > Some(i64::from(max)) {
             return Err(Error::Full(HOST_ACCOUNTS));
         }
@@ -357,23 +357,23 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
 }
 
 /// The first stage of a removal. Returns false if the account does not exist.
-async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
+async fn remove(pooled: &mut PooledConnection, id: AccountId) -> Result<bool, Error> {
     // The non-contacts that the account has written to must still count against its host's spam limit.
     let keep_counting = sqlx::query(crate::strangers::KEEP_COUNTING);
-    lease.execute(keep_counting.bind(id.0)).await?;
+    pooled.execute(keep_counting.bind(id.0)).await?;
     let sql = "DELETE FROM account WHERE id = $1 RETURNING localpart || '@' || host";
-    let Some(jid) = scalar::<String>(lease.optional(sqlx::query(sql).bind(id.0)).await?)? else {
+    let Some(jid) = scalar::<String>(pooled.optional(sqlx::query(sql).bind(id.0)).await?)? else {
         return Ok(false);
     };
     // The recorded removal lets a later erasure find the account's rows in archive databases.
     let host = jid.split_once('@').map_or("", |(_, host)| host);
-    record_removal(lease, id, Some(&jid), host).await?;
+    record_removal(pooled, id, Some(&jid), host).await?;
     // The account's own pubsub nodes (PEP) are stored under its JID. `on_removal` covers tables that refer to its id.
-    lease
+    pooled
         .execute(sqlx::query("DELETE FROM pubsub_node WHERE service = $1").bind(jid))
         .await?;
     for sql in crate::owners::on_removal() {
-        lease
+        pooled
             .execute(sqlx::query(AssertSqlSafe(sql)).bind(id.0))
             .await?;
     }
@@ -381,24 +381,27 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
         "DELETE FROM resend_key WHERE account = $1",
         "INSERT INTO removed_account (id) VALUES ($1)",
     ] {
-        lease.execute(sqlx::query(sql).bind(id.0)).await?;
+        pooled.execute(sqlx::query(sql).bind(id.0)).await?;
     }
     Ok(true)
 }
 
 /// Deletes a part of a removed account's or room's archive. Once nothing is left, it deletes the row in `removed_account`, which
 /// marks the removal as unfinished, and returns 0.
-pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
-    let (mut deleted, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
+pub(super) async fn remove_step(
+    pooled: &mut PooledConnection,
+    id: AccountId,
+) -> Result<u64, Error> {
+    let (mut deleted, _) = delete_rows(pooled, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
     // These statements delete a batch from each of the other tables that can have many rows for one owner.
     for sql in crate::owners::after_removal() {
         let step = sqlx::query(AssertSqlSafe(sql))
             .bind(id.0)
             .bind(REMOVE_STEP_ROWS);
-        deleted += lease.execute(step).await?;
+        deleted += pooled.execute(step).await?;
     }
     if deleted == 0 {
-        lease
+        pooled
             .execute(sqlx::query("DELETE FROM removed_account WHERE id = $1").bind(id.0))
             .await?;
     }
@@ -408,7 +411,7 @@ pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64,
 /// Deletes up to `limit` of an owner's oldest rows that meet `condition`, and releases their shared messages. In the condition,
 /// `$2` is `pos_bound`, and `$3` and `$4` are the starts and ends of `ranges`. Returns the count and the last deleted position.
 pub(super) async fn delete_rows(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     condition: &str,
     pos_bound: i64,
@@ -439,7 +442,7 @@ pub(super) async fn delete_rows(
         .bind(ranges.iter().map(|range| range.first.0).collect::<Vec<_>>())
         .bind(ranges.iter().map(|range| range.last.0).collect::<Vec<_>>())
         .bind(limit);
-    let rows = lease.all(statement).await?;
+    let rows = pooled.all(statement).await?;
     let row = rows
         .first()
         .ok_or_else(|| Error::Other("a count query returned no row".into()))?;

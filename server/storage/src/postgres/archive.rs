@@ -9,7 +9,7 @@
 //! chooses the servers. `Primaries` never uses the read replica, `Replica` uses it if it is up to date, and `Available` in
 //! addition returns only the recent rows if the archive database fails.
 //!
-//! A `Lease` is a connection borrowed from a pool. The pool `login` serves all small queries, and `console` the long operations.
+//! A `PooledConnection` is a connection borrowed from a pool. The pool `login` serves all small queries, and `console` the long operations.
 //! `begin_upkeep` starts a transaction on `console`, and `end` commits it or, after an error, rolls it back.
 
 use async_trait::async_trait;
@@ -19,7 +19,7 @@ use super::accounts::delete_rows;
 use super::archive_databases::reads::{Keys, Page, Peers, Source};
 use super::archive_databases::retention::record_deletion;
 use super::archive_scan::Scan;
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{Postgres, archive_query, get, scalar, word_index};
 use crate::{
     AccountId, Archive, ArchiveDatabases, ArchiveFilter, ArchiveMetadata, ArchivePage,
@@ -38,8 +38,8 @@ const FORGET_STEP_ACCOUNTS: usize = 64;
 
 impl Postgres {
     /// A connection to the read replica, if there is one and it has all of this owner's archive.
-    pub(super) async fn replica_lease(&self, owner: AccountId) -> Option<Lease> {
-        self.replica.as_ref()?.lease(owner).await
+    pub(super) async fn replica_lease(&self, owner: AccountId) -> Option<PooledConnection> {
+        self.replica.as_ref()?.pooled(owner).await
     }
 
     /// Marks the replica as failed after a query error, unless the query was only cancelled for blocking the standby's replay.
@@ -82,11 +82,11 @@ impl Archive for Postgres {
         limit: u32,
         bytes_max: u64,
     ) -> Result<DebtPage, Error> {
-        let mut lease = self.login.acquire().await?;
+        let mut pooled = self.login.acquire().await?;
         // A short session often ends during this read. Cancelling it would close the connection, and the next one would have
         // to load all partitions again.
         let read = tokio::spawn(async move {
-            archive_query::debts(&mut lease, owner, after, limit, bytes_max).await
+            archive_query::debts(&mut pooled, owner, after, limit, bytes_max).await
         });
         read.await.map_err(|error| {
             Error::Unavailable(format!("cannot read undelivered messages: {error}"))
@@ -196,10 +196,10 @@ impl Archive for Postgres {
         &self,
         owners: &[(AccountId, ArchiveRetention)],
     ) -> Result<Vec<AccountId>, Error> {
-        let mut lease = self.console.acquire().await?;
+        let mut pooled = self.console.acquire().await?;
         // The recorded times at which the clock was set back. If that happened across an owner's time limit, `limits` uses the
         // end of the repeated period instead, so that testing the first row alone misses no expired row.
-        let steps = archive_query::clock_steps(&mut lease).await?;
+        let steps = archive_query::clock_steps(&mut pooled).await?;
         let ids: Vec<i64> = owners.iter().map(|(owner, _)| owner.0).collect();
         let limits = owners.iter().map(|(_, retention)| retention.limits(&steps));
         let (times, quotas): (Vec<Option<i64>>, Vec<Option<i64>>) = limits.unzip();
@@ -211,7 +211,7 @@ impl Archive for Postgres {
                    OR (quota IS NOT NULL AND EXISTS (SELECT FROM archive_newest(u.owner)))
                    OR EXISTS (SELECT FROM archive_placement p WHERE p.owner = u.owner AND moved_up_to > deleted_up_to
                    AND oldest_moved_at < before OFFSET 0)";
-        let rows = lease
+        let rows = pooled
             .all(
                 sqlx::query(sql)
                     .bind(ids)
@@ -237,15 +237,15 @@ impl Archive for Postgres {
                 more: true,
             });
         }
-        let mut lease = self.begin_upkeep().await?;
-        let result = retain(&mut lease, owner, retention, limit).await;
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = retain(&mut pooled, owner, retention, limit).await;
+        pooled.end(result).await
     }
 
     async fn archive_forget_paid(&self, from: AccountId, limit: u32) -> Result<DebtCleanup, Error> {
-        let mut lease = self.begin_upkeep().await?;
-        let result = forget_paid(&mut lease, from, limit).await;
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = forget_paid(&mut pooled, from, limit).await;
+        pooled.end(result).await
     }
 
     async fn archive_recent_sent(
@@ -256,12 +256,12 @@ impl Archive for Postgres {
         bytes_max: u64,
         not_before: Timestamp,
     ) -> Result<Vec<SentRow>, Error> {
-        let mut lease = self.login.acquire().await?;
+        let mut pooled = self.login.acquire().await?;
         let (all, direction) = (ArchiveFilter::default(), Direction::Backward);
         let mut scan = Scan::new(owner, &all, direction, limit.into());
         // Scan the sent rows, newest first. `low` and `high` are exclusive positions, and `mask` has the flags that a row must
         // have.
-        scan.low = archive_query::first_at_or_after(&mut lease, owner, not_before).await? - 1;
+        scan.low = archive_query::first_at_or_after(&mut pooled, owner, not_before).await? - 1;
         (scan.high, scan.mask) = (before.0, RowFlags::OUTGOING);
         let request = PageRequest {
             direction,
@@ -270,7 +270,7 @@ impl Archive for Postgres {
             bytes_max,
             count_max: 0,
         };
-        let page = archive_query::read_page(&mut lease, &scan, &request).await?;
+        let page = archive_query::read_page(&mut pooled, &scan, &request).await?;
         // A page lists its rows oldest first even if it was read backward, but the caller expects the newest first.
         let sent = page.rows.into_iter().rev().map(|row| SentRow {
             pos: row.pos,
@@ -312,7 +312,7 @@ impl Archive for Postgres {
 /// Deletes up to `limit` of an owner's archived rows in the main database that are older than `retention.not_before`, or that are
 /// not among its newest `retention.rows_max`. A message that no client has acknowledged yet is kept.
 async fn retain(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     retention: ArchiveRetention,
     limit: u32,
@@ -320,28 +320,28 @@ async fn retain(
     // Make the planner read the index in order, because a plan for the average owner might sort a large archive in each step. Use
     // a generic plan, because planning each statement again costs time for each partition.
     let plans = "SET LOCAL plan_cache_mode = force_generic_plan; SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off";
-    lease.script(sqlx::AssertSqlSafe(plans.to_owned())).await?;
+    pooled.script(sqlx::AssertSqlSafe(plans.to_owned())).await?;
     // Rows below the position `cutoff` are deleted. If the clock was set back across `not_before`, `around` returns the two ends
     // of the repeated period. Its rows, from `cutoff` up to `step_end`, are not in the order of their times, so each row's own
     // time decides. Otherwise the two positions are equal.
     let (mut cutoff, mut step_end) = (0, 0);
     let not_before = retention.not_before.unwrap_or_default();
     if retention.not_before.is_some() {
-        let steps = archive_query::clock_steps(lease).await?;
+        let steps = archive_query::clock_steps(pooled).await?;
         let (first, last) = steps.around(not_before);
-        cutoff = archive_query::first_at_or_after(lease, owner, first).await?;
-        step_end = archive_query::first_at_or_after(lease, owner, last).await?;
+        cutoff = archive_query::first_at_or_after(pooled, owner, first).await?;
+        step_end = archive_query::first_at_or_after(pooled, owner, last).await?;
     }
     if let Some(rows_max) = retention.rows_max {
         // Find the newest row that exceeds the quota.
         let sql = "SELECT pos FROM archive WHERE owner = $1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1 OFFSET $2";
         let rows_max = i64::try_from(rows_max).unwrap_or(i64::MAX);
-        let row = lease
+        let row = pooled
             .optional(sqlx::query(sql).bind(owner.0).bind(rows_max))
             .await?;
         cutoff = cutoff.max(scalar::<i64>(row)?.map_or(0, |pos| pos + 1));
     }
-    let watermark = archive_query::watermark(lease, owner).await?;
+    let watermark = archive_query::watermark(pooled, owner).await?;
     let mut acked_ranges = watermark.acked_above;
     acked_ranges.push(PosRange {
         first: Position(0),
@@ -359,7 +359,7 @@ async fn retain(
         cutoff = step_end;
     }
     let (deleted, last) = delete_rows(
-        lease,
+        pooled,
         owner,
         &condition,
         cutoff,
@@ -371,8 +371,8 @@ async fn retain(
         // The search index would still reveal the words of the deleted rows, and archive databases may have copies of them.
         // `last` is the highest deleted position. Copies are deleted by position alone, so that must stop before the repeated
         // period, where some rows stay.
-        word_index::forget(lease, owner, last).await?;
-        record_deletion(lease, owner, last, last.min(all_deleted_below - 1)).await?;
+        word_index::forget(pooled, owner, last).await?;
+        record_deletion(pooled, owner, last, last.min(all_deleted_below - 1)).await?;
     }
     Ok(Retained {
         rows_deleted: deleted,
@@ -382,7 +382,11 @@ async fn retain(
 
 /// Deletes up to `limit` rows that are not archived and are at or below their account's watermark. Such a row was stored only to
 /// be delivered. It starts with the account `from`, and returns in `next` where to continue, or `None` after the last account.
-async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<DebtCleanup, Error> {
+async fn forget_paid(
+    pooled: &mut PooledConnection,
+    from: AccountId,
+    limit: u32,
+) -> Result<DebtCleanup, Error> {
     let mut forgotten = DebtCleanup {
         rows_deleted: 0,
         next: Some(from),
@@ -390,16 +394,16 @@ async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<D
     for _ in 0..FORGET_STEP_ACCOUNTS {
         let sql = "SELECT owner FROM archive WHERE owner >= $1 AND flags & 1 = 0 ORDER BY owner, pos LIMIT 1";
         let from = forgotten.next.map_or(0, |owner| owner.0);
-        let next = lease.optional(sqlx::query(sql).bind(from)).await?;
+        let next = pooled.optional(sqlx::query(sql).bind(from)).await?;
         forgotten.next = scalar(next)?.map(AccountId);
         let budget = u64::from(limit).saturating_sub(forgotten.rows_deleted);
         let Some(owner) = forgotten.next.filter(|_| budget > 0) else {
             break;
         };
-        let acked = archive_query::watermark(lease, owner).await?.acked_up_to;
+        let acked = archive_query::watermark(pooled, owner).await?.acked_up_to;
         let condition = "pos <= $2 AND flags & 1 = 0";
         let (deleted, _) =
-            delete_rows(lease, owner, condition, acked.0, &[], budget as i64).await?;
+            delete_rows(pooled, owner, condition, acked.0, &[], budget as i64).await?;
         forgotten.rows_deleted += deleted;
         // An account that has used up the budget may have more such rows, so the next call starts with it again.
         if deleted < budget {

@@ -44,7 +44,7 @@ use self::database::Database;
 pub use self::erasure::ErasedRooms;
 pub use self::scheduler::{ArchiveMover, MoveStep};
 use super::get;
-use super::pool::{Lease, Pool, Statement};
+use super::pool::{Pool, PooledConnection, Statement};
 use crate::{Error, PostgresConfig};
 
 /// The connections that the mover opens to each database, including the main one.
@@ -145,7 +145,7 @@ impl ArchiveDatabases {
     }
 
     /// Takes a connection to the main database from the mover's pool.
-    async fn main(&self) -> Result<Lease, Error> {
+    async fn main(&self) -> Result<PooledConnection, Error> {
         self.mover
             .acquire_until(Instant::now() + MAIN_DEADLINE)
             .await

@@ -6,7 +6,7 @@
 //!
 //! The table is partitioned. The SQL function `archive_scan` reads an owner's rows in order, and opens only the partitions that
 //! have them. A `Scan` holds its arguments, and `Scan::statement` runs a query on its rows, as the table `scanned`. That takes
-//! the parameters `$1` to `$13`. A `Lease` is a connection from the pool.
+//! the parameters `$1` to `$13`. A `PooledConnection` is a connection from the pool.
 //!
 //! Time increases with the position, so a time range can be converted to position bounds. The exception is a recorded *backward
 //! step* of the clock, in which times repeat. `ClockSteps::around` widens a time to the two ends of such a step.
@@ -15,7 +15,7 @@ use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
 use super::archive_scan::{Scan, newest_row_watermark, order};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{get, scalar};
 use crate::clock_steps::{self, ClockSteps};
 use crate::codec::{decode_kind, decode_watermark};
@@ -47,9 +47,9 @@ pub(super) fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
 }
 
 /// Reads the recorded backward steps of the clock.
-pub(super) async fn clock_steps(lease: &mut Lease) -> Result<ClockSteps, Error> {
+pub(super) async fn clock_steps(pooled: &mut PooledConnection) -> Result<ClockSteps, Error> {
     let sql = "SELECT value FROM meta WHERE key = $1";
-    let row = lease
+    let row = pooled
         .optional(sqlx::query(sql).bind(clock_steps::KEY))
         .await?;
     ClockSteps::decode(scalar::<Vec<u8>>(row)?.as_deref())
@@ -58,11 +58,11 @@ pub(super) async fn clock_steps(lease: &mut Lease) -> Result<ClockSteps, Error> 
 /// The first position whose row is not before `at`; one past the end if there is none. `at` must not be within a backward clock
 /// step.
 pub(super) async fn first_at_or_after(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     at: Timestamp,
 ) -> Result<i64, Error> {
-    let row = lease
+    let row = pooled
         .optional(
             sqlx::query("SELECT archive_first_at($1, $2)")
                 .bind(owner.0)
@@ -74,29 +74,29 @@ pub(super) async fn first_at_or_after(
 
 /// Reads the backward steps of the clock, but only if the filter has a time range.
 pub(super) async fn clock_steps_for(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     filter: &ArchiveFilter,
 ) -> Result<ClockSteps, Error> {
     if filter.start.is_none() && filter.end.is_none() {
         return Ok(ClockSteps::default());
     }
-    clock_steps(lease).await
+    clock_steps(pooled).await
 }
 
 /// The scan's exclusive position bounds, narrowed to the time range of its filter.
 async fn bounds(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     scan: &Scan<'_>,
     steps: &ClockSteps,
 ) -> Result<(i64, i64), Error> {
     let (owner, filter, mut low, mut high) = (scan.owner, scan.filter, scan.low, scan.high);
     if let Some(start) = filter.start {
         let (start, _) = steps.around(start);
-        low = low.max(first_at_or_after(lease, owner, start).await? - 1);
+        low = low.max(first_at_or_after(pooled, owner, start).await? - 1);
     }
     if let Some(end) = filter.end {
         let (_, end) = steps.around(Timestamp(end.0.saturating_add(1)));
-        high = high.min(first_at_or_after(lease, owner, end).await?);
+        high = high.min(first_at_or_after(pooled, owner, end).await?);
     }
     Ok((low, high))
 }
@@ -165,7 +165,7 @@ impl Condition {
 
 /// Answers an archive query from one database: finds the page's rows, and counts all matches if the request asks for that.
 pub(super) async fn page(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     filter: &ArchiveFilter,
     request: &PageRequest,
@@ -179,7 +179,7 @@ pub(super) async fn page(
         request.direction,
         i64::from(request.count_max) + 1,
     );
-    (count_scan.low, count_scan.high) = bounds(lease, &count_scan, steps).await?;
+    (count_scan.low, count_scan.high) = bounds(pooled, &count_scan, steps).await?;
     let mut scan = count_scan.clone();
     scan.limit = i64::from(request.limit) + 1;
     match (request.anchor, request.direction) {
@@ -189,15 +189,15 @@ pub(super) async fn page(
     }
     // The full-text search runs first, and restricts the scan to the positions that it has found.
     if let Some(text) = &filter.text {
-        scan.only = Some(scan.search(lease, text).await?);
+        scan.only = Some(scan.search(pooled, text).await?);
     }
-    let mut page = read_page(lease, &scan, request).await?;
+    let mut page = read_page(pooled, &scan, request).await?;
     if request.count_max > 0 {
         // A complete first page has all matches, which saves the second query.
         let count = if page.complete && request.anchor.is_none() {
             page.rows.len() as u64
         } else {
-            count(lease, &count_scan).await?
+            count(pooled, &count_scan).await?
         };
         page.count = (count <= u64::from(request.count_max)).then_some(count);
     }
@@ -205,9 +205,9 @@ pub(super) async fn page(
 }
 
 /// Counts the scan's matching rows, up to its limit.
-async fn count(lease: &mut Lease, scan: &Scan<'_>) -> Result<u64, Error> {
+async fn count(pooled: &mut PooledConnection, scan: &Scan<'_>) -> Result<u64, Error> {
     if let Some(text) = &scan.filter.text {
-        return Ok(scan.search(lease, text).await?.len() as u64);
+        return Ok(scan.search(pooled, text).await?.len() as u64);
     }
     let statement = if scan.limit <= SCANNED_COUNT_MAX {
         scan.statement("SELECT count(*) FROM scanned")
@@ -220,12 +220,12 @@ async fn count(lease: &mut Lease, scan: &Scan<'_>) -> Result<u64, Error> {
         );
         sqlx::query_with(AssertSqlSafe(sql), arguments)
     };
-    Ok(get::<i64>(&lease.one(statement).await?, 0)? as u64)
+    Ok(get::<i64>(&pooled.one(statement).await?, 0)? as u64)
 }
 
 /// Reads the rows of a page, without counting all matches. The page is complete if the scan has no other rows.
 pub(super) async fn read_page(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     scan: &Scan<'_>,
     request: &PageRequest,
 ) -> Result<ArchivePage, Error> {
@@ -239,7 +239,7 @@ pub(super) async fn read_page(
          count(*) OVER () AS candidates FROM (SELECT *, {STANZA} AS stanza FROM scanned ORDER BY pos {order} OFFSET 0) s
          WINDOW seen AS (ORDER BY pos {order})) w WHERE total <= $14 OR number = 1 ORDER BY pos {order}"
     );
-    let rows = lease.all(scan.statement(&select).bind(bytes_max)).await?;
+    let rows = pooled.all(scan.statement(&select).bind(bytes_max)).await?;
     let candidates: i64 = rows.first().map_or(Ok(0), |row| get(row, 8))?;
     let complete = candidates <= i64::from(request.limit) && candidates == rows.len() as i64;
     let mut rows = rows
@@ -260,13 +260,16 @@ pub(super) async fn read_page(
 
 /// Reads the owner's watermark. A commit can also advance it through the `flags` of a new row, which saves a write, so the newest
 /// row may be ahead of `archive_owner`.
-pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Watermark, Error> {
+pub(super) async fn watermark(
+    pooled: &mut PooledConnection,
+    owner: AccountId,
+) -> Result<Watermark, Error> {
     let sql = concat!(
         "SELECT greatest(o.acked_up_to, ",
         newest_row_watermark!(),
         "), o.acked_above FROM archive_owner o WHERE o.owner = $1"
     );
-    let row = lease.optional(sqlx::query(sql).bind(owner.0)).await?;
+    let row = pooled.optional(sqlx::query(sql).bind(owner.0)).await?;
     row.map_or(Ok(Watermark::default()), |row| {
         decode_watermark(get(&row, 0)?, get(&row, 1)?)
     })
@@ -313,13 +316,13 @@ fn debt_arguments(
 
 /// Reads a page of debts: scans a limited number of rows after `after`, and returns those that are not acknowledged.
 pub(super) async fn debts(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     after: Position,
     limit: u32,
     bytes_max: u64,
 ) -> Result<DebtPage, Error> {
-    let watermark = watermark(lease, owner).await?;
+    let watermark = watermark(pooled, owner).await?;
     let after = after.max(watermark.acked_up_to);
     let mut arguments = debt_arguments(owner, after, &watermark)?;
     let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
@@ -340,7 +343,7 @@ pub(super) async fn debts(
          FROM (SELECT count(*) AS looked, max(pos) AS up_to FROM looked) l LEFT JOIN fitting a ON true ORDER BY a.pos",
         scan_clause(DEBT_SCAN_ROWS_MAX)
     );
-    let rows = lease
+    let rows = pooled
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
     let mut page = DebtPage::default();
@@ -364,11 +367,11 @@ pub(super) async fn debts(
 
 /// The number and size of the owner's first `rows_max` debts, separately for archived rows and the others.
 pub(super) async fn debt_total(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     rows_max: u32,
 ) -> Result<DebtTotals, Error> {
-    let watermark = watermark(lease, owner).await?;
+    let watermark = watermark(pooled, owner).await?;
     let arguments = debt_arguments(owner, watermark.acked_up_to, &watermark)?;
     let sql = format!(
         "WITH {} SELECT count(*) FILTER (WHERE s.archived), coalesce(sum({SIZE}) FILTER (WHERE s.archived), 0)::bigint,
@@ -377,7 +380,7 @@ pub(super) async fn debt_total(
          FROM looked a WHERE {IS_DEBT} ORDER BY a.pos LIMIT {rows_max}) s",
         scan_clause(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
     );
-    let rows = lease
+    let rows = pooled
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
     let row = rows

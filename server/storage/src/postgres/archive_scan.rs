@@ -6,7 +6,7 @@
 use sqlx::AssertSqlSafe;
 
 use super::get;
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use crate::words::SearchTerms;
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position, RowFlags, Timestamp};
 
@@ -112,13 +112,13 @@ impl<'s> Scan<'s> {
     /// The rows' positions and times, in the order of the scan.
     pub(super) async fn keys(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
     ) -> Result<Vec<(Position, Timestamp)>, Error> {
         let select = format!(
             "SELECT pos, at FROM scanned ORDER BY pos {}",
             order(self.direction)
         );
-        let rows = lease.all(self.statement(&select)).await?;
+        let rows = pooled.all(self.statement(&select)).await?;
         let key = |row| Ok((Position(get(row, 0)?), Timestamp(get(row, 1)?)));
         rows.iter().map(key).collect()
     }

@@ -15,7 +15,7 @@ use sqlx::AssertSqlSafe;
 
 use super::archive_query::Condition;
 use super::archive_scan::{Scan, order, patterns};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::word_index::{self, Hash, LAST_BLOCK};
 use super::{get, scalar};
 use crate::codec::{corrupt, owner_word};
@@ -29,13 +29,17 @@ const STEP_BLOCKS: i64 = 32;
 
 impl Scan<'_> {
     /// The positions of the first rows that contain all words of `text`, in the scan's direction. Its limit is at least 1.
-    pub(super) async fn search(&self, lease: &mut Lease, text: &str) -> Result<Vec<i64>, Error> {
+    pub(super) async fn search(
+        &self,
+        pooled: &mut PooledConnection,
+        text: &str,
+    ) -> Result<Vec<i64>, Error> {
         let alternatives = SearchTerms::new(text);
         // Only the first alternative applies to compact rows. The second is for text that earlier versions indexed.
         let mut found = if alternatives[0].is_empty() {
             Vec::new()
         } else {
-            self.in_compact_rows(lease, &alternatives[0]).await?
+            self.in_compact_rows(pooled, &alternatives[0]).await?
         };
         // If the page is already full, narrow the bounds, because PostgreSQL may search for a common word row by row.
         let bounds = match (found.get(self.limit as usize - 1), self.direction) {
@@ -43,7 +47,7 @@ impl Scan<'_> {
             (Some(last), Direction::Forward) => (self.low, *last),
             (Some(last), Direction::Backward) => (*last, self.high),
         };
-        found.extend(self.in_messages(lease, &alternatives, bounds).await?);
+        found.extend(self.in_messages(pooled, &alternatives, bounds).await?);
         found.sort_unstable();
         found.dedup();
         if self.direction == Direction::Backward {
@@ -56,7 +60,7 @@ impl Scan<'_> {
     /// The positions of the first shared rows between the exclusive bounds that match any of the alternatives.
     async fn in_messages(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         alternatives: &[SearchTerms],
         (low, high): (i64, i64),
     ) -> Result<Vec<i64>, Error> {
@@ -65,7 +69,7 @@ impl Scan<'_> {
         let indexed = |terms: &SearchTerms| format!("({})", tsquery(self.owner, &terms.words));
         let any: Vec<String> = alternatives.iter().map(indexed).collect();
         let probe = sqlx::query("SELECT message_text_has($1::tsquery)").bind(any.join(" | "));
-        if !get::<bool>(&lease.one(probe).await?, 0)? {
+        if !get::<bool>(&pooled.one(probe).await?, 0)? {
             return Ok(Vec::new());
         }
         let mut condition = Condition::new(self.owner, self.filter, low, high)?;
@@ -80,7 +84,7 @@ impl Scan<'_> {
             order(self.direction),
             self.limit
         );
-        let rows = lease
+        let rows = pooled
             .all(sqlx::query_with(AssertSqlSafe(sql), condition.arguments))
             .await?;
         rows.iter().map(|row| get(row, 0)).collect()
@@ -89,12 +93,12 @@ impl Scan<'_> {
     /// Searches the candidates that the blocks yield, and all rows above the last block, until the scan's limit is reached.
     async fn in_compact_rows(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         terms: &SearchTerms,
     ) -> Result<Vec<i64>, Error> {
         // An owner gets a block before its first compact row, so without one there is nothing to search.
         let last_block = sqlx::query(LAST_BLOCK).bind(self.owner.0);
-        let Some(indexed_up_to) = scalar::<i64>(lease.optional(last_block).await?)? else {
+        let Some(indexed_up_to) = scalar::<i64>(pooled.optional(last_block).await?)? else {
             return Ok(Vec::new());
         };
         let hashes: Vec<Hash> = terms
@@ -106,20 +110,21 @@ impl Scan<'_> {
         // The rows above the last block are the newest, so a backward search checks them first and a forward search last.
         let unindexed = [(indexed_up_to + 1, i64::MAX)];
         if self.direction == Direction::Backward {
-            self.in_ranges(lease, terms, &unindexed, &mut found).await?;
+            self.in_ranges(pooled, terms, &unindexed, &mut found)
+                .await?;
         }
         // Blocks that are written from now on cover only rows in `unindexed`, so the bounds exclude them.
         let mut remaining_bounds = Some((i64::MIN, indexed_up_to.min(self.high)));
         let mut block_limit = FIRST_STEP_BLOCKS;
         while let Some(bounds) = remaining_bounds.filter(|_| found.len() < self.limit as usize) {
             remaining_bounds = self
-                .read_blocks(lease, &hashes, bounds, block_limit, &mut ranges)
+                .read_blocks(pooled, &hashes, bounds, block_limit, &mut ranges)
                 .await?;
             block_limit = STEP_BLOCKS;
             if remaining_bounds.is_none() && self.direction == Direction::Forward {
                 ranges.extend(unindexed);
             }
-            self.in_ranges(lease, terms, &ranges, &mut found).await?;
+            self.in_ranges(pooled, terms, &ranges, &mut found).await?;
             ranges.clear();
         }
         Ok(found)
@@ -133,7 +138,7 @@ impl Scan<'_> {
     /// hashes, the whole block is one range.
     async fn read_blocks(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         hashes: &[Hash],
         (above, below): (i64, i64),
         limit: i64,
@@ -154,7 +159,7 @@ impl Scan<'_> {
             .bind(self.low)
             .bind(bytes(hashes.first()))
             .bind(bytes(hashes.get(1)));
-        let blocks = lease.all(statement).await?;
+        let blocks = pooled.all(statement).await?;
         let mut remaining_bounds = None;
         for block in &blocks {
             let (after_pos, last_pos): (i64, i64) = (get(block, 0)?, get(block, 1)?);
@@ -181,7 +186,7 @@ impl Scan<'_> {
     /// Adds matching compact rows to `found` until it is full. The ranges are inclusive, and in the search's direction.
     async fn in_ranges(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         terms: &SearchTerms,
         ranges: &[(i64, i64)],
         found: &mut Vec<i64>,
@@ -206,7 +211,7 @@ impl Scan<'_> {
                 scan.only = Some(group.iter().map(|range| range.0).collect());
             }
             if scan.limit > 0 {
-                found.extend(scan.keys(lease).await?.iter().map(|(pos, _)| pos.0));
+                found.extend(scan.keys(pooled).await?.iter().map(|(pos, _)| pos.0));
             }
         }
         Ok(())

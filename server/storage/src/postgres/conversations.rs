@@ -102,9 +102,9 @@ impl Conversations for Postgres {
                 next_imported: Position(get(row, 3)?),
             })
         };
-        let mut lease = self.archive.acquire().await?;
+        let mut pooled = self.archive.acquire().await?;
         let statement = sqlx::query(AssertSqlSafe(sql)).bind(owners);
-        let rows = lease.all(statement).await?;
+        let rows = pooled.all(statement).await?;
         rows.iter().map(head).collect()
     }
 

@@ -5,7 +5,7 @@ use sqlx::Connection as _;
 
 use super::failover::POOL_SIZE_ADVICE;
 use super::get;
-use super::pool::{Lease, Pool};
+use super::pool::{Pool, PooledConnection};
 use crate::{Description, Error, Finding};
 
 /// The settings that affect durability, in the order in which `describe` selects them, from column 6 on.
@@ -30,7 +30,7 @@ fn finding(problem: String, effect: &str, remedy: &str) -> Finding {
 /// Describes the main database or an archive database. `connections_wanted` is the number that this server's pools may open. The
 /// schema versions are left at 0, because only the main database has them, and its caller fills them in.
 pub(super) async fn describe(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     connections_wanted: u32,
     latency_us: u64,
 ) -> Result<Description, Error> {
@@ -48,7 +48,7 @@ pub(super) async fn describe(
                 -- Of other roles' connections only these columns are shown.
                 NOT (usename = current_user AND datname = current_database() AND application_name = 'eider')),
                current_user::text";
-    let rows = lease.all(sqlx::query(sql)).await?;
+    let rows = pooled.all(sqlx::query(sql)).await?;
     let row = rows
         .first()
         .ok_or_else(|| Error::Other("the settings query returned no row".into()))?;
@@ -90,7 +90,7 @@ pub(super) async fn describe(
     description.findings = findings(&description, get(row, 5)?);
     description
         .findings
-        .extend(permission_findings(lease, connections_wanted).await?);
+        .extend(permission_findings(pooled, connections_wanted).await?);
     Ok(description)
 }
 
@@ -121,13 +121,16 @@ fn findings(description: &Description, version: i32) -> Vec<Finding> {
 }
 
 /// Checks that the role may open all its connections and create tables, which monthly partitions and upgrades need.
-async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Finding>, Error> {
+async fn permission_findings(
+    pooled: &mut PooledConnection,
+    wanted: u32,
+) -> Result<Vec<Finding>, Error> {
     let sql = "SELECT quote_ident(r.rolname), quote_ident(d.datname),
                coalesce(has_schema_privilege(current_schema(), 'CREATE'), false),
                CASE WHEN r.rolsuper THEN -1 ELSE r.rolconnlimit END, CASE WHEN r.rolsuper THEN -1 ELSE d.datconnlimit END
                FROM pg_roles r, pg_database d WHERE r.rolname = current_user AND d.datname = current_database()";
     let mut found = Vec::new();
-    for row in lease.all(sqlx::query(sql)).await? {
+    for row in pooled.all(sqlx::query(sql)).await? {
         let (role, database): (String, String) = (get(&row, 0)?, get(&row, 1)?);
         if !get::<bool>(&row, 2)? {
             found.push(finding(
@@ -156,7 +159,7 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
 /// A pooler does not reveal its limit, so some of them are opened for a moment. `wanted` is the number for one server, and
 /// `is_member` says whether that server is in a cluster.
 pub(super) async fn pooler_finding(
-    mut lease: Lease,
+    mut pooled: PooledConnection,
     pool: &Pool,
     wanted: u32,
     is_member: bool,
@@ -166,8 +169,8 @@ pub(super) async fn pooler_finding(
     let sql = "SELECT $1 * greatest(1, (SELECT count(*) FROM member_fence WHERE $2 AND NOT dead)),
                (SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'eider')";
     let statement = sqlx::query(sql).bind(i64::from(wanted)).bind(is_member);
-    let row = lease.one(statement).await?;
-    drop(lease);
+    let row = pooled.one(statement).await?;
+    drop(pooled);
     let total: i64 = get(&row, 0)?;
     let unopened = total - get::<i64>(&row, 1)?;
     let attempts = (0..unopened.min(TEST_CONNECTIONS_MAX)).map(|_| pool.connect_unpooled());

@@ -5,8 +5,8 @@
 //! none holds the lock. A connection that already had the lock is terminated, and one that takes it later sees the mark. Writes
 //! need no extra check, and a process that freezes inside a transaction cannot block the others.
 //!
-//! A `Run` consists of the cluster's id and its `incarnation`, a number that is unique within the cluster. A `Lease` here is a
-//! connection that is borrowed from a pool; it is unrelated to a member's lease.
+//! A `Run` consists of the cluster's id and its `incarnation`, a number that is unique within the cluster. A `PooledConnection` here is a
+//! connection that is borrowed from a pool; it is unrelated to a member's pooled.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,7 @@ use sqlx::postgres::PgConnection;
 use tokio::time::Instant;
 
 use super::connection::{is_true, script};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{lock, scalar};
 use crate::tables::{Cell, row_digest};
 use crate::{Error, Run};
@@ -107,10 +107,14 @@ pub(super) fn number(run: Run) -> i64 {
 }
 
 /// Fences a run. It uses one connection throughout, so that the same database server stores the mark and releases the locks.
-pub(super) async fn kill(lease: &mut Lease, run: Run, deadline: Instant) -> Result<(), Error> {
-    mark_dead(lease, run).await?;
-    while !lock::is_free(lease, key(run)).await? {
-        lock::terminate_holders(lease, key(run)).await?;
+pub(super) async fn kill(
+    pooled: &mut PooledConnection,
+    run: Run,
+    deadline: Instant,
+) -> Result<(), Error> {
+    mark_dead(pooled, run).await?;
+    while !lock::is_free(pooled, key(run)).await? {
+        lock::terminate_holders(pooled, key(run)).await?;
         if Instant::now() >= deadline {
             let text = "timed out closing the database connections of the dead member";
             return Err(Error::Unavailable(text.into()));
@@ -119,35 +123,38 @@ pub(super) async fn kill(lease: &mut Lease, run: Run, deadline: Instant) -> Resu
     }
     // The run's last commits may not have reached a standby yet. This commit follows them in the WAL, so they are replicated
     // once it is acknowledged.
-    mark_dead(lease, run).await
+    mark_dead(pooled, run).await
 }
 
 /// How long all connections that hold the run's lock have been idle, or `None` if there are none.
-pub(super) async fn silence(lease: &mut Lease, run: Run) -> Result<Option<Duration>, Error> {
-    let seconds = lock::idle_seconds(lease, key(run)).await?;
+pub(super) async fn silence(
+    pooled: &mut PooledConnection,
+    run: Run,
+) -> Result<Option<Duration>, Error> {
+    let seconds = lock::idle_seconds(pooled, key(run)).await?;
     // The clock may have been set back.
     Ok(seconds.map(|seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default()))
 }
 
 /// The client addresses of the connections that hold the lock of any run.
-pub(super) async fn connected(lease: &mut Lease) -> Result<Vec<String>, Error> {
-    lock::holder_addresses(lease, i64::from(TAG)).await
+pub(super) async fn connected(pooled: &mut PooledConnection) -> Result<Vec<String>, Error> {
+    lock::holder_addresses(pooled, i64::from(TAG)).await
 }
 
-async fn mark_dead(lease: &mut Lease, run: Run) -> Result<(), Error> {
+async fn mark_dead(pooled: &mut PooledConnection, run: Run) -> Result<(), Error> {
     let sql = "INSERT INTO member_fence (cluster, run, dead) VALUES ($1, $2, true)
                ON CONFLICT (cluster, run) DO UPDATE SET dead = true";
     let statement = sqlx::query(sql).bind(&run.cluster[..]).bind(number(run));
-    lease.write(statement).await.map(drop)
+    pooled.write(statement).await.map(drop)
 }
 
 /// Registers a new run. Returns `Fenced` if it is already marked dead.
-pub(super) async fn register(lease: &mut Lease, run: Run) -> Result<(), Error> {
+pub(super) async fn register(pooled: &mut PooledConnection, run: Run) -> Result<(), Error> {
     // The update changes nothing. It is there because `RETURNING` would return no row with `DO NOTHING`.
     let sql = "INSERT INTO member_fence (cluster, run) VALUES ($1, $2)
                ON CONFLICT (cluster, run) DO UPDATE SET dead = member_fence.dead RETURNING dead";
     let statement = sqlx::query(sql).bind(&run.cluster[..]).bind(number(run));
-    let rows = lease.write(statement).await?;
+    let rows = pooled.write(statement).await?;
     match scalar(rows.into_iter().next())? {
         Some(true) => Err(Error::Fenced),
         _ => Ok(()),

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{get, scalar};
 use crate::Error;
 
@@ -44,14 +44,14 @@ pub(super) struct BoundsTracker {
 
 impl BoundsTracker {
     /// Returns the bounds, after updating them if that is due.
-    pub(super) async fn current(&mut self, lease: &mut Lease) -> Result<Bounds, Error> {
+    pub(super) async fn current(&mut self, pooled: &mut PooledConnection) -> Result<Bounds, Error> {
         if self
             .updated_at
             .is_some_and(|at| at.elapsed() < UPDATE_INTERVAL)
         {
             return Ok(self.bounds);
         }
-        let row = lease.optional(sqlx::query(ISSUED)).await?;
+        let row = pooled.optional(sqlx::query(ISSUED)).await?;
         let row =
             row.ok_or_else(|| Error::Other("the sequence of hook events has no value".into()))?;
         let (issued, server): (i64, String) = (get(&row, 0)?, get(&row, 1)?);
@@ -64,12 +64,12 @@ impl BoundsTracker {
             self.bounds.since = Some(Instant::now());
         }
         if issued > self.bounds.settled {
-            let writers = scalar::<Vec<String>>(lease.optional(sqlx::query(WRITERS)).await?)?;
+            let writers = scalar::<Vec<String>>(pooled.optional(sqlx::query(WRITERS)).await?)?;
             self.settle(issued, writers.unwrap_or_default());
         }
         let Bounds { floor, settled, .. } = self.bounds;
         if floor < settled {
-            let first = lease
+            let first = pooled
                 .optional(sqlx::query(FIRST).bind(floor).bind(settled))
                 .await?;
             self.bounds.floor = scalar::<i64>(first)?.map_or(settled, |first| first - 1);

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::hook_bounds::Bounds;
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::statement::Builder;
 use super::{Postgres, get};
 use crate::{Error, HookBacklog, HookCursor, HookEvent, HookEventHead, HookEvents, Timestamp};
@@ -64,17 +64,20 @@ pub(super) fn add(builder: &mut Builder, events: &[HookEvent]) -> Result<(), Err
 
 /// Ends a transaction. If `changed` is `Ok(true)`, first writes the events that describe the change.
 pub(super) async fn end_with(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     mut changed: Result<bool, Error>,
     events: &[HookEvent],
 ) -> Result<bool, Error> {
     if matches!(changed, Ok(true)) {
-        changed = insert(lease, events).await.map(|()| true);
+        changed = insert(pooled, events).await.map(|()| true);
     }
-    lease.end(changed).await
+    pooled.end(changed).await
 }
 
-pub(super) async fn insert(lease: &mut Lease, events: &[HookEvent]) -> Result<(), Error> {
+pub(super) async fn insert(
+    pooled: &mut PooledConnection,
+    events: &[HookEvent],
+) -> Result<(), Error> {
     if events.is_empty() {
         return Ok(());
     }
@@ -85,14 +88,14 @@ pub(super) async fn insert(lease: &mut Lease, events: &[HookEvent]) -> Result<()
         .bind(ids)
         .bind(subjects)
         .bind(bodies);
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 impl Postgres {
     /// The numbers that limit reads of the queues. All events up to `floor` are deleted, so reads skip their dead rows. No
     /// further event can appear up to `settled`. Above it one can, because transactions commit out of order.
-    async fn current_hook_bounds(&self, lease: &mut Lease) -> Result<Bounds, Error> {
-        self.hook_bounds.lock().await.current(lease).await
+    async fn current_hook_bounds(&self, pooled: &mut PooledConnection) -> Result<Bounds, Error> {
+        self.hook_bounds.lock().await.current(pooled).await
     }
 
     /// Runs a statement that writes. If it returns a row, the events are written in the same transaction.
@@ -104,12 +107,12 @@ impl Postgres {
         if events.is_empty() {
             return Ok(self.write(statement).await?.pop());
         }
-        let mut lease = self.begin().await?;
-        let (row, changed) = match lease.optional(statement).await {
+        let mut pooled = self.begin().await?;
+        let (row, changed) = match pooled.optional(statement).await {
             Ok(Some(row)) => (Some(row), Ok(true)),
             other => (None, other.map(|_| false)),
         };
-        end_with(&mut lease, changed, events).await?;
+        end_with(&mut pooled, changed, events).await?;
         Ok(row)
     }
 }
@@ -122,12 +125,12 @@ impl HookEvents for Postgres {
         cursor: &mut HookCursor,
         limit: u32,
     ) -> Result<Vec<HookEventHead>, Error> {
-        let mut lease = self.login.acquire().await?;
+        let mut pooled = self.login.acquire().await?;
         let Bounds {
             floor,
             settled,
             since,
-        } = self.current_hook_bounds(&mut lease).await?;
+        } = self.current_hook_bounds(&mut pooled).await?;
         // `since` changes when numbers may be issued again, for example after a failover. An older cursor is then invalid.
         let after = if cursor.since == since {
             cursor.after.max(floor)
@@ -140,7 +143,7 @@ impl HookEvents for Postgres {
             .bind(after)
             .bind(i64::from(limit));
         let mut heads = Vec::new();
-        for row in &lease.all(statement).await? {
+        for row in &pooled.all(statement).await? {
             heads.push(HookEventHead {
                 number: get(row, 0)?,
                 subject: get(row, 1)?,
@@ -202,12 +205,12 @@ impl HookEvents for Postgres {
     }
 
     async fn hook_backlogs(&self) -> Result<Vec<HookBacklog>, Error> {
-        let mut lease = self.archive.acquire().await?;
-        let bounds = self.current_hook_bounds(&mut lease).await?;
+        let mut pooled = self.archive.acquire().await?;
+        let bounds = self.current_hook_bounds(&mut pooled).await?;
         // The subquery's order selects the primary key. The other index would be read from its start.
         let sql = "SELECT queue, count(*), sum(size)::bigint, min(at)
                    FROM (SELECT queue, size, at FROM hook_event WHERE id > $1 ORDER BY id) e GROUP BY queue ORDER BY queue";
-        let rows = lease.all(sqlx::query(sql).bind(bounds.floor)).await?;
+        let rows = pooled.all(sqlx::query(sql).bind(bounds.floor)).await?;
         let read = |row| {
             Ok(HookBacklog {
                 queue: get(row, 0)?,

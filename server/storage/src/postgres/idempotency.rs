@@ -2,12 +2,12 @@
 
 use async_trait::async_trait;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{Postgres, get};
 use crate::{Attempt, EarlierAttempt, Error, Idempotency, Timestamp};
 
 async fn begin(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     new: &Attempt,
     expired_before: Timestamp,
 ) -> Result<Option<EarlierAttempt>, Error> {
@@ -22,13 +22,13 @@ async fn begin(
         .bind(&new.request)
         .bind(new.started_at.0)
         .bind(expired_before.0);
-    if lease.execute(statement).await? > 0 {
+    if pooled.execute(statement).await? > 0 {
         return Ok(None);
     }
     let sql =
         "SELECT request, started_at, response FROM idempotency_key WHERE caller = $1 AND id = $2";
     let statement = sqlx::query(sql).bind(&new.caller).bind(&new.id);
-    let row = lease.optional(statement).await?;
+    let row = pooled.optional(statement).await?;
     let row = row.ok_or(Error::Conflict("the idempotency key"))?;
     Ok(Some(EarlierAttempt {
         request: get(&row, 0)?,
@@ -44,8 +44,8 @@ impl Idempotency for Postgres {
         attempt: &Attempt,
         expired_before: Timestamp,
     ) -> Result<Option<EarlierAttempt>, Error> {
-        let mut lease = self.begin().await?;
-        let result = begin(&mut lease, attempt, expired_before).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = begin(&mut pooled, attempt, expired_before).await;
+        pooled.end(result).await
     }
 }

@@ -12,7 +12,7 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
 use super::outbox::ClearedCache;
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::statement::{self, Allocation, Builder};
 use super::writer::BLOCK_MESSAGES;
 use super::{Postgres, get, scalar};
@@ -56,7 +56,7 @@ pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Allocation) ->
 /// count as acknowledged, so they are not delivered again. Fails with `HISTORY_CHANGED` if `first` is no longer the next free
 /// position, or the owner is gone.
 async fn store(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     first: Position,
     history: &Commit,
@@ -72,7 +72,7 @@ async fn store(
         "UPDATE imported_owner SET next_pos = next_pos + $3 WHERE owner = $1 AND next_pos = $2
                RETURNING nextval('message_block')";
     let advance = sqlx::query(sql).bind(owner.0).bind(first.0).bind(count);
-    let block: i64 = scalar(lease.optional(advance).await?)?.ok_or(HISTORY_CHANGED)?;
+    let block: i64 = scalar(pooled.optional(advance).await?)?.ok_or(HISTORY_CHANGED)?;
     let places = Allocation {
         rows: places(first, history),
         first_message: block * BLOCK_MESSAGES,
@@ -80,15 +80,15 @@ async fn store(
     // The transaction that overflows the GIN index's pending list has to merge it. A lower limit makes the import do that work,
     // instead of the archive writer, which would delay live messages.
     let sql = "SET LOCAL gin_pending_list_limit = '1MB'";
-    lease.execute(sqlx::query(sql)).await?;
+    pooled.execute(sqlx::query(sql)).await?;
     if let Some((sql, arguments)) = statement::build(history, &places, &ClearedCache::default())? {
-        lease
+        pooled
             .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
             .await?;
     }
     // Raise the owner's watermark. This is the last write, because it locks a row that the archive writer may then wait for.
     let sql = "UPDATE archive_owner SET acked_up_to = greatest(acked_up_to, $2) WHERE owner = $1";
-    if lease
+    if pooled
         .execute(sqlx::query(sql).bind(owner.0).bind(acked_up_to.0))
         .await?
         == 0
@@ -98,7 +98,7 @@ async fn store(
     // Rows up to `reserved_up_to` may have been copied to an archive database, which would miss rows added among them. The error
     // makes the caller roll the batch back.
     let sql = "SELECT 1 FROM archive_placement WHERE owner = $1 AND reserved_up_to >= $2";
-    if lease
+    if pooled
         .optional(sqlx::query(sql).bind(owner.0).bind(first.0))
         .await?
         .is_some()
@@ -202,9 +202,9 @@ impl Imports for Postgres {
         history: Commit,
         acked_up_to: Position,
     ) -> Result<(), Error> {
-        let mut lease = self.begin_on(&self.archive).await?;
-        let result = store(&mut lease, owner, first, &history, acked_up_to).await;
-        lease.end(result).await
+        let mut pooled = self.begin_on(&self.archive).await?;
+        let result = store(&mut pooled, owner, first, &history, acked_up_to).await;
+        pooled.end(result).await
     }
 
     async fn import_positions(
@@ -213,8 +213,8 @@ impl Imports for Postgres {
         ids: &[String],
     ) -> Result<Vec<(String, Position)>, Error> {
         let sql = "SELECT id, pos FROM imported_id WHERE owner = $1 AND id = ANY ($2)";
-        let mut lease = self.archive.acquire().await?;
-        let rows = lease.all(sqlx::query(sql).bind(owner.0).bind(ids)).await?;
+        let mut pooled = self.archive.acquire().await?;
+        let rows = pooled.all(sqlx::query(sql).bind(owner.0).bind(ids)).await?;
         let found = |row| Ok((get(row, 0)?, Position(get(row, 1)?)));
         rows.iter().map(found).collect()
     }

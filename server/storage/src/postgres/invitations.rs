@@ -13,7 +13,7 @@
 use async_trait::async_trait;
 
 use super::accounts::{create, create_within, set_keys};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{Postgres, get, hooks};
 use crate::groups::MARK_ACCOUNT;
 use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
@@ -23,17 +23,21 @@ use crate::{
 };
 
 /// Locks the account to serialise changes to its invitations. Removing an account also locks it before its invitations.
-async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
+async fn lock(pooled: &mut PooledConnection, account: AccountId) -> Result<(), Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
     let statement = sqlx::query(sql).bind(account.0);
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 /// Stores an invitation, unless its account already has `limit` unexpired ones. Used ones count too, but password resets do not.
 /// The lock keeps concurrent calls from exceeding the limit together.
-async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+async fn add(
+    pooled: &mut PooledConnection,
+    new: &InvitationRecord,
+    limit: u32,
+) -> Result<bool, Error> {
     if let Some(account) = new.account {
-        lock(lease, account).await?;
+        lock(pooled, account).await?;
     }
     let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
                    created_by, creator_account, creator_token)
@@ -56,12 +60,12 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
         .bind(creator.map(|creator| creator.name.as_str()))
         .bind(creator.and_then(|creator| creator.account).map(|id| id.0))
         .bind(creator.and_then(|creator| creator.token.as_deref()));
-    if lease.optional(statement).await?.is_none() {
+    if pooled.optional(statement).await?.is_none() {
         return Ok(false);
     }
     for group in &new.terms.groups {
         let statement = sqlx::query(ADD_GROUP).bind(&new.id).bind(&new.host);
-        lease.execute(statement.bind(group)).await?;
+        pooled.execute(statement.bind(group)).await?;
     }
     Ok(true)
 }
@@ -69,7 +73,7 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
 /// Uses an invitation once, creates the account, and adds it to the invitation's groups. Returns false if the invitation is not
 /// usable for this name. A concurrent registration waits at the `UPDATE`, and then sees the uses that are left.
 async fn register(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     id: &str,
     (host, localpart): (&str, &str),
     credentials: &Credentials,
@@ -88,7 +92,7 @@ async fn register(
         inherited_trust!()
     );
     let statement = sqlx::query(sql).bind(id).bind(host).bind(localpart);
-    let Some(used) = lease.optional(statement).await? else {
+    let Some(used) = pooled.optional(statement).await? else {
         return Ok(false);
     };
     // The invitee inherits the inviter's trust and contact policy, so that nobody can evade them by inviting themselves.
@@ -97,16 +101,16 @@ async fn register(
         ..AccountOrigin::default()
     };
     let statement = create(host, localpart, credentials, &origin, now);
-    let account = create_within(lease, statement, host, accounts_max).await?;
+    let account = create_within(pooled, statement, host, accounts_max).await?;
     let inherit = sqlx::query(INHERIT_POLICY).bind(id).bind(account.0);
-    lease.execute(inherit).await?;
+    pooled.execute(inherit).await?;
     // The lock keeps the groups from being renamed or removed meanwhile.
     let groups = "SELECT 1 FROM invitation_group WHERE invitation = $1 FOR SHARE";
-    if !lease.all(sqlx::query(groups).bind(id)).await?.is_empty() {
+    if !pooled.all(sqlx::query(groups).bind(id)).await?.is_empty() {
         let statement = sqlx::query(JOIN_GROUPS).bind(id).bind(localpart);
-        lease.execute(statement.bind(account.0)).await?;
+        pooled.execute(statement.bind(account.0)).await?;
         // `MARK_ACCOUNT` queues the background work that adds the new account to the groups' rooms.
-        lease
+        pooled
             .execute(sqlx::query(MARK_ACCOUNT).bind(account.0))
             .await?;
     }
@@ -115,31 +119,31 @@ async fn register(
 
 /// Deletes a password reset link, and replaces the account's keys. Returns false if the link is not usable for this account.
 async fn reset(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     id: &str,
     account: AccountId,
     credentials: &Credentials,
 ) -> Result<bool, Error> {
-    lock(lease, account).await?;
+    lock(pooled, account).await?;
     let sql = concat!(
         "DELETE FROM invitation WHERE id = $1 AND kind = 2 AND account = $2 AND ",
         usable!(),
         " RETURNING id"
     );
     let statement = sqlx::query(sql).bind(id).bind(account.0);
-    if lease.optional(statement).await?.is_none() {
+    if pooled.optional(statement).await?.is_none() {
         return Ok(false);
     }
-    let changed = lease.optional(set_keys(account, credentials)).await?;
+    let changed = pooled.optional(set_keys(account, credentials)).await?;
     Ok(changed.is_some())
 }
 
 #[async_trait]
 impl Invitations for Postgres {
     async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = add(&mut lease, new, limit).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = add(&mut pooled, new, limit).await;
+        pooled.end(result).await
     }
 
     async fn invitation_register(
@@ -151,9 +155,9 @@ impl Invitations for Postgres {
         accounts_max: Option<u32>,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = register(&mut lease, id, name, credentials, now, accounts_max).await;
-        hooks::end_with(&mut lease, result, events).await
+        let mut pooled = self.begin().await?;
+        let result = register(&mut pooled, id, name, credentials, now, accounts_max).await;
+        hooks::end_with(&mut pooled, result, events).await
     }
 
     async fn invitation_reset(
@@ -163,8 +167,8 @@ impl Invitations for Postgres {
         credentials: &Credentials,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = reset(&mut lease, id, account, credentials).await;
-        hooks::end_with(&mut lease, result, events).await
+        let mut pooled = self.begin().await?;
+        let result = reset(&mut pooled, id, account, credentials).await;
+        hooks::end_with(&mut pooled, result, events).await
     }
 }

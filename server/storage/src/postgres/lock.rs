@@ -12,7 +12,7 @@ use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
 
 use super::connection::{error, is_true, script};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{get, scalar};
 use crate::{Error, Run};
 
@@ -74,22 +74,28 @@ pub(super) fn share_run_sql(key: i64) -> String {
 }
 
 /// Whether no connection has a run's lock.
-pub(super) async fn is_free(lease: &mut Lease, key: i64) -> Result<bool, Error> {
+pub(super) async fn is_free(pooled: &mut PooledConnection, key: i64) -> Result<bool, Error> {
     // The exclusive lock is granted only if no connection shares it. It is released when the statement ends, so that a caller
     // that freezes blocks nobody.
     let statement = sqlx::query("SELECT pg_try_advisory_xact_lock($1)").bind(key);
-    Ok(scalar(lease.optional(statement).await?)? == Some(true))
+    Ok(scalar(pooled.optional(statement).await?)? == Some(true))
 }
 
 /// Terminates the connections that share a run's lock.
-pub(super) async fn terminate_holders(lease: &mut Lease, key: i64) -> Result<(), Error> {
+pub(super) async fn terminate_holders(
+    pooled: &mut PooledConnection,
+    key: i64,
+) -> Result<(), Error> {
     let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_RUN_LOCK}");
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
-    lease.all(statement).await.map(drop)
+    pooled.all(statement).await.map(drop)
 }
 
 /// For how many seconds all connections that share a run's lock have been idle; `None` if there are none.
-pub(super) async fn idle_seconds(lease: &mut Lease, key: i64) -> Result<Option<f64>, Error> {
+pub(super) async fn idle_seconds(
+    pooled: &mut PooledConnection,
+    key: i64,
+) -> Result<Option<f64>, Error> {
     // If PostgreSQL does not track connection activity, the result is 0.
     let sql = format!(
         "SELECT CASE WHEN count(*) = 0 THEN NULL WHEN bool_or(a.state = 'active') THEN 0
@@ -97,18 +103,21 @@ pub(super) async fn idle_seconds(lease: &mut Lease, key: i64) -> Result<Option<f
          FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid WHERE {IS_RUN_LOCK}"
     );
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
-    Ok(scalar(lease.optional(statement).await?)?.flatten())
+    Ok(scalar(pooled.optional(statement).await?)?.flatten())
 }
 
 /// The client addresses of the connections that share a lock whose 64-bit key has `tag` as its highest byte. The keys of all runs
 /// have the same highest byte, so this finds the connections of any run.
-pub(super) async fn holder_addresses(lease: &mut Lease, tag: i64) -> Result<Vec<String>, Error> {
+pub(super) async fn holder_addresses(
+    pooled: &mut PooledConnection,
+    tag: i64,
+) -> Result<Vec<String>, Error> {
     let sql = "SELECT DISTINCT coalesce(host(a.client_addr), 'this machine')
          FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
          WHERE l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
          AND l.classid::bigint >> 24 = $1
          AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY 1";
-    let rows = lease.all(sqlx::query(sql).bind(tag)).await?;
+    let rows = pooled.all(sqlx::query(sql).bind(tag)).await?;
     rows.iter().map(|row| get(row, 0)).collect()
 }
 

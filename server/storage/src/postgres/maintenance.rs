@@ -10,7 +10,7 @@ use super::accounts::remove_step;
 use super::archive_databases::MOVER_CONNECTIONS;
 use super::archive_databases::snapshot::MovedRows;
 use super::describe::{describe, pooler_finding};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
 use super::{Postgres, get, lock, members, migrate, partitions, scalar, tables};
@@ -27,22 +27,22 @@ pub(super) const CONSOLE_DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 impl Postgres {
     /// A dedicated connection for maintenance that can take hours. Commands need the console pool meanwhile.
-    async fn maintenance_connection(&self) -> Result<Lease, Error> {
+    async fn maintenance_connection(&self) -> Result<PooledConnection, Error> {
         self.check_not_taken_over()?;
         Postgres::console(&self.config).await
     }
 
     /// Begins a snapshot of all databases, on dedicated connections.
-    async fn begin_full_snapshot(&self) -> Result<(Lease, MovedRows), Error> {
+    async fn begin_full_snapshot(&self) -> Result<(PooledConnection, MovedRows), Error> {
         let mut config = self.config.clone();
         config.archives = self.databases.configured();
-        let mut lease = Postgres::console(&config).await?;
-        lease.begin_snapshot().await?;
+        let mut pooled = Postgres::console(&config).await?;
+        pooled.begin_snapshot().await?;
         // Lock before the first query fixes the snapshot, which would miss the rows of a partition that is dropped later.
         let lock = "LOCK TABLE archive, message IN ACCESS SHARE MODE";
-        lease.script(AssertSqlSafe(lock.to_owned())).await?;
-        let moved = MovedRows::open(&mut lease, &config).await?;
-        Ok((lease, moved))
+        pooled.script(AssertSqlSafe(lock.to_owned())).await?;
+        let moved = MovedRows::open(&mut pooled, &config).await?;
+        Ok((pooled, moved))
     }
 
     /// Connections that all pools together may open.
@@ -95,21 +95,21 @@ impl Maintenance for Postgres {
         if let Some(holder) = self.writer.taken_by() {
             return Err(Error::InUse(holder));
         }
-        let mut lease = self.login.acquire().await?;
+        let mut pooled = self.login.acquire().await?;
         let start = Instant::now();
-        lease.optional(sqlx::query("SELECT 1")).await?;
+        pooled.optional(sqlx::query("SELECT 1")).await?;
         Ok(start.elapsed().as_micros() as u64)
     }
 
     async fn describe(&self) -> Result<Description, Error> {
         let latency_us = self.ping().await?;
-        let mut lease = self.console.acquire().await?;
-        let mut description = describe(&mut lease, self.connections_wanted(), latency_us).await?;
-        description.schema_version = migrate::usable_version(&mut lease).await?;
+        let mut pooled = self.console.acquire().await?;
+        let mut description = describe(&mut pooled, self.connections_wanted(), latency_us).await?;
+        description.schema_version = migrate::usable_version(&mut pooled).await?;
         description.schema_expected = migrate::NEWEST;
         let wanted = description.connections_wanted;
         let is_member = self.config.run.is_some();
-        let pooler = pooler_finding(lease, &self.console, wanted, is_member).await?;
+        let pooler = pooler_finding(pooled, &self.console, wanted, is_member).await?;
         description.findings.extend(pooler);
         if let Some(replica) = &self.replica {
             description.replica_problem = replica.check().await?;
@@ -162,9 +162,9 @@ impl Maintenance for Postgres {
 
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error> {
         let month = month_of(now);
-        let mut lease = self.maintenance_connection().await?;
-        partitions::create(&mut lease, &[month, month + 1]).await?;
-        partitions::close_past(&mut lease, now).await
+        let mut pooled = self.maintenance_connection().await?;
+        partitions::create(&mut pooled, &[month, month + 1]).await?;
+        partitions::close_past(&mut pooled, now).await
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {
@@ -172,9 +172,9 @@ impl Maintenance for Postgres {
     }
 
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error> {
-        let mut lease = self.begin_upkeep().await?;
-        let result = sweep(&mut lease, resend_keys_before).await;
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = sweep(&mut pooled, resend_keys_before).await;
+        pooled.end(result).await
     }
 
     async fn account_ids(&self, after: AccountId, limit: u32) -> Result<Vec<AccountId>, Error> {
@@ -190,15 +190,15 @@ impl Maintenance for Postgres {
         target: &Path,
         progress: Progress<'_>,
     ) -> Result<Vec<TableCount>, Error> {
-        let (mut lease, mut moved) = self.begin_full_snapshot().await?;
-        let result = crate::copy::to_file(&mut lease, &mut moved, target, progress).await;
-        lease.end(result).await
+        let (mut pooled, mut moved) = self.begin_full_snapshot().await?;
+        let result = crate::copy::to_file(&mut pooled, &mut moved, target, progress).await;
+        pooled.end(result).await
     }
 
     async fn counts(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
-        let (mut lease, mut moved) = self.begin_full_snapshot().await?;
-        let result = tables::counts(&mut lease, &mut moved, progress).await;
-        lease.end(result).await
+        let (mut pooled, mut moved) = self.begin_full_snapshot().await?;
+        let result = tables::counts(&mut pooled, &mut moved, progress).await;
+        pooled.end(result).await
     }
 
     async fn close(&self) {
@@ -215,47 +215,47 @@ impl Maintenance for Postgres {
 
 /// Deletes a batch of obsolete rows, and returns their number: old resend keys (by which a resent message is recognised), the
 /// archives of removed accounts and rooms, shared messages that no row refers to, and deleted pubsub nodes.
-async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, Error> {
+async fn sweep(pooled: &mut PooledConnection, resend_keys_before: Timestamp) -> Result<u64, Error> {
     let sql = "DELETE FROM resend_key WHERE (account, at, key) IN
                (SELECT account, at, key FROM resend_key WHERE at < $1 ORDER BY at LIMIT $2)";
-    let mut deleted = lease
+    let mut deleted = pooled
         .execute(
             sqlx::query(sql)
                 .bind(resend_keys_before.0)
                 .bind(SWEEP_STEP_ROWS),
         )
         .await?;
-    deleted += sweep_archives(lease).await?;
+    deleted += sweep_archives(pooled).await?;
     let sql = "WITH d AS (DELETE FROM message WHERE (id, month) IN
                (SELECT id, month FROM message WHERE owners <= 0 LIMIT $1) RETURNING id),
                t AS (DELETE FROM message_text WHERE message = ANY (ARRAY(SELECT id FROM d)))
                SELECT count(*) FROM d";
-    let swept = lease
+    let swept = pooled
         .optional(sqlx::query(sql).bind(SWEEP_STEP_ROWS))
         .await?;
     deleted += scalar::<i64>(swept)?.unwrap_or(0) as u64;
-    deleted += remove_node_step(lease, None).await?;
+    deleted += remove_node_step(pooled, None).await?;
     // Expired room name reservations, CAPTCHAs and spam counters come last, because reservations have no index by time.
     if deleted == 0 {
         for sql in SWEEP_EXPIRED {
             let statement = sqlx::query(sql).bind(resend_keys_before.0);
-            deleted += lease.execute(statement).await?;
+            deleted += pooled.execute(statement).await?;
         }
     }
     Ok(deleted)
 }
 
 /// Deletes a part of the archives of removed accounts and rooms.
-async fn sweep_archives(lease: &mut Lease) -> Result<u64, Error> {
+async fn sweep_archives(pooled: &mut PooledConnection) -> Result<u64, Error> {
     // With `SKIP LOCKED`, an archive that another sweep is still deleting would count as gone.
     let sql = "SELECT id FROM removed_account ORDER BY id LIMIT 1 FOR UPDATE";
     let mut deleted = 0;
     for _ in 0..SWEEP_REMOVAL_STEPS {
-        let Some(id) = scalar::<i64>(lease.optional(sqlx::query(sql)).await?)? else {
+        let Some(id) = scalar::<i64>(pooled.optional(sqlx::query(sql)).await?)? else {
             break;
         };
         // An owner's last step deletes only its row in `removed_account`.
-        deleted += remove_step(lease, AccountId(id)).await?.max(1);
+        deleted += remove_step(pooled, AccountId(id)).await?.max(1);
         if deleted >= SWEEP_STEP_ROWS.unsigned_abs() {
             break;
         }

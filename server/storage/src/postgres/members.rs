@@ -5,7 +5,7 @@
 //! it. Every connection whose `Setup` has a `Membership` takes the shared lock. The connections here belong to no run
 //! (`Membership::new(None)`), so they can be used before the process has one, and fencing does not close them.
 //!
-//! A `Lease` is a connection borrowed from a pool, and unrelated to a member's lease. `Error::Unavailable` means that a statement
+//! A `PooledConnection` is a connection borrowed from a pool, and unrelated to a member's pooled. `Error::Unavailable` means that a statement
 //! was not executed, and `Error::Unknown` that it may have been committed.
 
 pub(crate) mod ownership;
@@ -21,7 +21,7 @@ use super::connection::{Setup, backend_id};
 use super::failover::Hosts;
 use super::fence::{self, Membership};
 use super::maintenance::CONSOLE_DEADLINE;
-use super::pool::{Lease, Pool, Statement};
+use super::pool::{Pool, PooledConnection, Statement};
 use super::{NOW_US, get, migrate};
 use crate::{Error, PostgresConfig, Run, Timestamp};
 
@@ -80,10 +80,10 @@ impl Members {
             let setup = setup.with_membership(Some(Membership::new(None)));
             let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
             // A connection pooler that lets connections share a backend would make the locks useless, so it is refused.
-            let mut lease = pool.acquire().await?;
-            let backend = backend_id(lease.connection()).await?;
+            let mut pooled = pool.acquire().await?;
+            let backend = backend_id(pooled.connection()).await?;
             setup.check_not_pooled(backend).await?;
-            drop(lease);
+            drop(pooled);
             Ok(Members {
                 pool,
                 hosts: setup.hosts,
@@ -100,7 +100,7 @@ impl Members {
         let deadline = Instant::now() + self.deadline;
         loop {
             let result = match self.pool.acquire_until(deadline).await {
-                Ok(mut lease) => fence::register(&mut lease, run).await,
+                Ok(mut pooled) => fence::register(&mut pooled, run).await,
                 Err(failure) => Err(failure),
             };
             if !self.should_retry(&result, Repeat::Always, deadline).await {
@@ -123,7 +123,7 @@ impl Members {
         let deadline = Instant::now() + self.deadline;
         loop {
             let result = match self.pool.acquire_until(deadline).await {
-                Ok(mut lease) => fence::kill(&mut lease, run, deadline).await,
+                Ok(mut pooled) => fence::kill(&mut pooled, run, deadline).await,
                 Err(failure) => Err(failure),
             };
             if !self.should_retry(&result, Repeat::Always, deadline).await {
@@ -144,16 +144,16 @@ impl Members {
     /// The client addresses of all runs, of any cluster, that have writable connections.
     pub async fn connected(&self) -> Result<Vec<String>, Error> {
         let deadline = Instant::now() + self.deadline;
-        let mut lease = self.pool.acquire_until(deadline).await?;
-        fence::connected(&mut lease).await
+        let mut pooled = self.pool.acquire_until(deadline).await?;
+        fence::connected(&mut pooled).await
     }
 
     /// How long a run's writable connections have been idle, or `None` if it has none. The connections of an unreachable run
     /// remain until the operating system drops them.
     pub async fn silence(&self, run: Run) -> Result<Option<Duration>, Error> {
         let deadline = Instant::now() + self.deadline;
-        let mut lease = self.pool.acquire_until(deadline).await?;
-        fence::silence(&mut lease, run).await
+        let mut pooled = self.pool.acquire_until(deadline).await?;
+        fence::silence(&mut pooled, run).await
     }
 
     /// The UUID of the cluster that owns the database, and the id of the member that may found it.
@@ -296,7 +296,7 @@ impl Members {
         let deadline = Instant::now() + self.deadline;
         loop {
             let result = match self.pool.acquire_until(deadline).await {
-                Ok(mut lease) => lease.write(statement()).await,
+                Ok(mut pooled) => pooled.write(statement()).await,
                 Err(failure) => Err(failure),
             };
             if !self.should_retry(&result, repeat, deadline).await {
@@ -345,16 +345,16 @@ pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(),
     let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
     let setup = setup.with_membership(Some(Membership::new(None)));
     let pool = Pool::new("members", setup, 1, config.deadline);
-    let mut lease = acquire_when_free(&pool, config.deadline).await?;
-    refuse_unsupported(&mut lease).await?;
-    migrate::run(&mut lease).await
+    let mut pooled = acquire_when_free(&pool, config.deadline).await?;
+    refuse_unsupported(&mut pooled).await?;
+    migrate::run(&mut pooled).await
 }
 
 /// Fails if a connected member is too old to run beside this one. Every member migrates at startup, so the schema shows its age.
-async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
+async fn refuse_unsupported(pooled: &mut PooledConnection) -> Result<(), Error> {
     // Read the connections before the version, because a supported member may migrate and connect between the two queries.
-    let connected = fence::connected(lease).await?;
-    if connected.is_empty() || migrate::version(lease).await? >= OLDEST_RUNNING_SCHEMA {
+    let connected = fence::connected(pooled).await?;
+    if connected.is_empty() || migrate::version(pooled).await? >= OLDEST_RUNNING_SCHEMA {
         return Ok(());
     }
     let addresses = connected.join(", ");
@@ -365,7 +365,7 @@ async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
 
 /// Acquires a connection for long work, which may take up to `CONSOLE_DEADLINE`, the limit for administrative work. Retries until
 /// `timeout`, because a standalone server that has just exited may still hold the database lock.
-async fn acquire_when_free(pool: &Arc<Pool>, timeout: Duration) -> Result<Lease, Error> {
+async fn acquire_when_free(pool: &Arc<Pool>, timeout: Duration) -> Result<PooledConnection, Error> {
     let began = Instant::now();
     loop {
         match pool.acquire_until(began + CONSOLE_DEADLINE).await {

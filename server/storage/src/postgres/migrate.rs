@@ -2,7 +2,7 @@
 
 use sqlx::AssertSqlSafe;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{get, scalar};
 use crate::{Error, schema_version};
 
@@ -18,32 +18,36 @@ pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 const LOCK: i64 = 0x6569_6465_7200_0001;
 
 /// Whether the database exists and has an older schema.
-pub(crate) async fn is_outdated(lease: &mut Lease) -> Result<bool, Error> {
-    let version = version(lease).await?;
+pub(crate) async fn is_outdated(pooled: &mut PooledConnection) -> Result<bool, Error> {
+    let version = version(pooled).await?;
     Ok(version > 0 && version < NEWEST)
 }
 
 /// Runs the pending migrations.
-pub(crate) async fn run(lease: &mut Lease) -> Result<(), Error> {
-    if usable_version(lease).await? >= NEWEST {
+pub(crate) async fn run(pooled: &mut PooledConnection) -> Result<(), Error> {
+    if usable_version(pooled).await? >= NEWEST {
         return Ok(());
     }
     tracing::info!(to = NEWEST, "migrating the database schema");
     for (index, sql) in MIGRATIONS.iter().enumerate() {
-        lease.execute(sqlx::query("BEGIN")).await?;
-        let result = step(lease, index as i64 + 1, sql).await;
-        lease.end(result).await?;
+        pooled.execute(sqlx::query("BEGIN")).await?;
+        let result = step(pooled, index as i64 + 1, sql).await;
+        pooled.end(result).await?;
     }
     Ok(())
 }
 
-async fn step(lease: &mut Lease, version_made: i64, sql: &'static str) -> Result<(), Error> {
-    lease
+async fn step(
+    pooled: &mut PooledConnection,
+    version_made: i64,
+    sql: &'static str,
+) -> Result<(), Error> {
+    pooled
         .execute(sqlx::query("SELECT pg_advisory_xact_lock($1)").bind(LOCK))
         .await?;
     let table = "CREATE TABLE IF NOT EXISTS schema_migration (version bigint PRIMARY KEY, at timestamptz DEFAULT now())";
-    lease.execute(sqlx::query(table)).await?;
-    if version(lease).await? >= version_made {
+    pooled.execute(sqlx::query(table)).await?;
+    if version(pooled).await? >= version_made {
         return Ok(());
     }
     let locks: String = sql
@@ -51,12 +55,12 @@ async fn step(lease: &mut Lease, version_made: i64, sql: &'static str) -> Result
         .filter_map(|line| line.strip_prefix(LOCK_PREFIX))
         .collect();
     if !locks.is_empty() {
-        lease
+        pooled
             .script(AssertSqlSafe(lock_with_retries(&locks)))
             .await?;
     }
-    lease.script(AssertSqlSafe(sql.to_owned())).await?;
-    lease
+    pooled.script(AssertSqlSafe(sql.to_owned())).await?;
+    pooled
         .execute(
             sqlx::query("INSERT INTO schema_migration (version) VALUES ($1)").bind(version_made),
         )
@@ -83,18 +87,18 @@ fn lock_with_retries(locks: &str) -> String {
 }
 
 /// Like [`version`], but fails if this binary cannot use that schema.
-pub(crate) async fn usable_version(lease: &mut Lease) -> Result<i64, Error> {
-    let version = version(lease).await?;
+pub(crate) async fn usable_version(pooled: &mut PooledConnection) -> Result<i64, Error> {
+    let version = version(pooled).await?;
     if version > NEWEST {
         let query = sqlx::query(schema_version::SELECT).bind(schema_version::key(version));
-        schema_version::check(version, NEWEST, scalar(lease.optional(query).await?)?)?;
+        schema_version::check(version, NEWEST, scalar(pooled.optional(query).await?)?)?;
     }
     Ok(version)
 }
 
 /// The newest migration that has run.
-pub(crate) async fn version(lease: &mut Lease) -> Result<i64, Error> {
-    let exists = lease
+pub(crate) async fn version(pooled: &mut PooledConnection) -> Result<i64, Error> {
+    let exists = pooled
         .optional(sqlx::query(
             "SELECT to_regclass('schema_migration') IS NOT NULL",
         ))
@@ -102,7 +106,7 @@ pub(crate) async fn version(lease: &mut Lease) -> Result<i64, Error> {
     if scalar::<bool>(exists)? != Some(true) {
         return Ok(0);
     }
-    let row = lease
+    let row = pooled
         .optional(sqlx::query(
             "SELECT coalesce(max(version), 0)::bigint FROM schema_migration",
         ))

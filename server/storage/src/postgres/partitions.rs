@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use sqlx::AssertSqlSafe;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::statement::month_of;
 use super::{NOW_US, get, scalar};
 use crate::{Error, Timestamp};
@@ -35,7 +35,7 @@ fn name(table: &str, month: i32) -> String {
 }
 
 /// Creates the missing partitions of these months. A month that already has rows in the default partition stays there.
-pub(super) async fn create(lease: &mut Lease, months: &[i32]) -> Result<(), Error> {
+pub(super) async fn create(pooled: &mut PooledConnection, months: &[i32]) -> Result<(), Error> {
     for table in ["message", "archive"] {
         let names: Vec<String> = months.iter().map(|month| name(table, *month)).collect();
         // Selects the months that have neither a partition nor rows in a default partition. Such rows would make `ATTACH` fail.
@@ -43,7 +43,10 @@ pub(super) async fn create(lease: &mut Lease, months: &[i32]) -> Result<(), Erro
         let sql = "SELECT u.month FROM unnest($1::text[], $2::integer[]) u (name, month) WHERE to_regclass(name) IS NULL
                    AND NOT EXISTS (SELECT FROM archive_default WHERE month = u.month OFFSET 0)
                    AND NOT EXISTS (SELECT FROM message_default WHERE month = u.month OFFSET 0)";
-        for row in lease.all(sqlx::query(sql).bind(names).bind(months)).await? {
+        for row in pooled
+            .all(sqlx::query(sql).bind(names).bind(months))
+            .await?
+        {
             let month: i32 = get(&row, 0)?;
             let name = name(table, month);
             // The short lock timeout keeps the archive writer from queueing behind a long reader of the default partition.
@@ -53,14 +56,14 @@ pub(super) async fn create(lease: &mut Lease, months: &[i32]) -> Result<(), Erro
                  ALTER TABLE {table} ATTACH PARTITION {name} FOR VALUES FROM ({month}) TO ({})",
                 month + 1
             );
-            lease.script(AssertSqlSafe(sql)).await?;
+            pooled.script(AssertSqlSafe(sql)).await?;
         }
     }
     Ok(())
 }
 
 /// Installs the trigger that updates the spans for new rows in the months before `month`. Later months are reopened.
-pub(crate) async fn track_below(lease: &mut Lease, month: i32) -> Result<(), Error> {
+pub(crate) async fn track_below(pooled: &mut PooledConnection, month: i32) -> Result<(), Error> {
     // The first lock waits for a vacuum without blocking commits. The trigger's lock waits for all inserts in progress.
     let sql = format!(
         "SET LOCAL lock_timeout = '10s'; LOCK TABLE archive IN SHARE UPDATE EXCLUSIVE MODE; SET LOCAL lock_timeout = '500ms';
@@ -68,29 +71,29 @@ pub(crate) async fn track_below(lease: &mut Lease, month: i32) -> Result<(), Err
          FOR EACH ROW WHEN (new.month < {month}) EXECUTE FUNCTION archive_widen_span();
          UPDATE archive_months SET tracked_below = {month}, closed_below = least(closed_below, {month})"
     );
-    lease.script(AssertSqlSafe(sql)).await
+    pooled.script(AssertSqlSafe(sql)).await
 }
 
 /// Closes the months that have ended according to both `now` and the database's clock, by recording their spans.
-pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), Error> {
+pub(super) async fn close_past(pooled: &mut PooledConnection, now: Timestamp) -> Result<(), Error> {
     let sql = format!("SELECT tracked_below, {NOW_US} FROM archive_months");
-    let row = lease.one(sqlx::query(AssertSqlSafe(sql))).await?;
+    let row = pooled.one(sqlx::query(AssertSqlSafe(sql))).await?;
     let month = month_of(
         now.min(Timestamp(get(&row, 1)?))
             .minus_seconds(CLOSE_AFTER_SECONDS),
     );
     if get::<i32>(&row, 0)? != month {
-        track_below(lease, month).await?;
+        track_below(pooled, month).await?;
     }
     let sql = "SELECT closed_below, xmin::text FROM archive_months WHERE tracked_below = $1 AND closed_below < $1";
-    let Some(state) = lease.optional(sqlx::query(sql).bind(month)).await? else {
+    let Some(state) = pooled.optional(sqlx::query(sql).bind(month)).await? else {
         return Ok(());
     };
     let (closed, version): (i32, String) = (get(&state, 0)?, get(&state, 1)?);
     let mut after = 0_i64;
     loop {
         let sql = "SELECT max(owner) FROM (SELECT owner FROM archive_owner WHERE owner > $1 ORDER BY owner LIMIT $2) o";
-        let row = lease
+        let row = pooled
             .one(sqlx::query(sql).bind(after).bind(STEP_OWNERS))
             .await?;
         let Some(last) = get::<Option<i64>>(&row, 0)? else {
@@ -107,43 +110,43 @@ pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), 
              DELETE FROM archive_span s WHERE owner > {after} AND owner <= {last}
              AND NOT EXISTS (SELECT FROM archive_owner WHERE owner = s.owner)"
         );
-        lease.script(AssertSqlSafe(sql)).await?;
+        pooled.script(AssertSqlSafe(sql)).await?;
         after = last;
     }
     // Close the months only if the row's `xmin` is unchanged, which shows that the trigger was in place the whole time.
     let sql = "UPDATE archive_months SET closed_below = $1 WHERE xmin::text = $2";
-    lease
+    pooled
         .write(sqlx::query(sql).bind(month).bind(version))
         .await
         .map(drop)
 }
 
 /// Drops the partitions of closed months that are nearly empty, after moving their remaining rows to [`NO_MONTH`].
-pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
+pub(super) async fn drop_sparse(pooled: &mut PooledConnection) -> Result<(), Error> {
     let sql = "SELECT month FROM (SELECT m[1]::integer * 12 + m[2]::integer - 1 AS month
                FROM pg_inherits, regexp_match(inhrelid::regclass::text, '^archive_([0-9]{4})_([0-9]{2})$') m
                WHERE inhparent = 'archive'::regclass) p, archive_months WHERE month < closed_below ORDER BY month";
-    for row in lease.all(sqlx::query(sql)).await? {
+    for row in pooled.all(sqlx::query(sql)).await? {
         let month: i32 = get(&row, 0)?;
         let (archive, message) = (name("archive", month), name("message", month));
-        if !is_sparse(lease, &archive).await? {
+        if !is_sparse(pooled, &archive).await? {
             continue;
         }
         let mut cursor = Some((0, 0));
         while let Some(after) = cursor {
-            lease.begin().await?;
-            let moved = move_out(lease, month, after).await;
-            cursor = lease.end(moved).await?;
+            pooled.begin().await?;
+            let moved = move_out(pooled, month, after).await;
+            cursor = pooled.end(moved).await?;
             tokio::time::sleep(PAUSE).await;
         }
-        if !wait_for_older_snapshots(lease).await? {
+        if !wait_for_older_snapshots(pooled).await? {
             return Ok(());
         }
         // The script below drops both partitions only if no `archive` row remains (`min(owner)` is null). It checks that under an
         // exclusive lock, so vacuum first: dead index entries would slow the check down. The partitions also stay while they have
         // messages that no row refers to (`owners <= 0`). Maintenance deletes those together with their search text in
         // `message_text`, which a drop would leave behind.
-        lease
+        pooled
             .script(AssertSqlSafe(format!("VACUUM (TRUNCATE false) {archive}")))
             .await?;
         let sql = format!(
@@ -156,20 +159,20 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
                  END IF;
              END $$"
         );
-        lease.script(AssertSqlSafe(sql)).await?;
+        pooled.script(AssertSqlSafe(sql)).await?;
     }
     Ok(())
 }
 
 /// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may still see the
 /// moved rows in the old partition. They may not have locked it yet: `archive_scan` and the backups of 0.1.0 lock late.
-async fn wait_for_older_snapshots(lease: &mut Lease) -> Result<bool, Error> {
+async fn wait_for_older_snapshots(pooled: &mut PooledConnection) -> Result<bool, Error> {
     let clock = sqlx::query(AssertSqlSafe(format!("SELECT {NOW_US}")));
-    let now: i64 = get(&lease.one(clock).await?, 0)?;
+    let now: i64 = get(&pooled.one(clock).await?, 0)?;
     let sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'
                AND backend_xmin IS NOT NULL AND extract(epoch FROM xact_start) * 1000000 < $1 LIMIT 1";
     for _ in 0..SNAPSHOT_POLLS {
-        if lease.optional(sqlx::query(sql).bind(now)).await?.is_none() {
+        if pooled.optional(sqlx::query(sql).bind(now)).await?.is_none() {
             return Ok(true);
         }
         tokio::time::sleep(PAUSE).await;
@@ -179,20 +182,20 @@ async fn wait_for_older_snapshots(lease: &mut Lease) -> Result<bool, Error> {
 
 /// Whether the partition is empty, or its rows fill less than a tenth of it, judging by a sample of about 2 MB (the fraction
 /// `share` of the table). A partition below 256 KiB must be empty.
-async fn is_sparse(lease: &mut Lease, table: &str) -> Result<bool, Error> {
+async fn is_sparse(pooled: &mut PooledConnection, table: &str) -> Result<bool, Error> {
     let sql = format!(
         "SELECT CASE WHEN pg_total_relation_size('{table}') < 262144 THEN NOT EXISTS (SELECT FROM {table}) ELSE
          (SELECT coalesce(sum(pg_column_size(a.*)), 0) FROM {table} a TABLESAMPLE SYSTEM (100 * share)) <= bytes * share / 10 END
          FROM (SELECT greatest(pg_relation_size('{table}'), pg_indexes_size('{table}')) AS bytes,
          least(1, 2e6 / (pg_relation_size('{table}') + 1)) AS share) s"
     );
-    let row = lease.optional(sqlx::query(AssertSqlSafe(sql))).await?;
+    let row = pooled.optional(sqlx::query(AssertSqlSafe(sql))).await?;
     Ok(scalar::<bool>(row)? == Some(true))
 }
 
 /// Moves the next rows of a month to [`NO_MONTH`], and returns the last key. A shared message moves with all of its rows.
 async fn move_out(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     month: i32,
     (owner, pos): (i64, i64),
 ) -> Result<Option<(i64, i64)>, Error> {
@@ -201,7 +204,7 @@ async fn move_out(
         "SELECT owner, pos FROM (SELECT owner, pos FROM {table} WHERE (owner, pos) > ($1, $2)
          ORDER BY owner, pos LIMIT {STEP_ROWS}) r ORDER BY owner DESC, pos DESC LIMIT 1"
     );
-    let Some(row) = lease
+    let Some(row) = pooled
         .optional(sqlx::query(AssertSqlSafe(sql)).bind(owner).bind(pos))
         .await?
     else {
@@ -224,6 +227,6 @@ async fn move_out(
          SELECT archive_trim_spans(owner, array_agg(DISTINCT peer), min(pos), max(pos)) FROM (SELECT * FROM a ORDER BY owner) a
          GROUP BY owner"
     );
-    lease.script(AssertSqlSafe(sql)).await?;
+    pooled.script(AssertSqlSafe(sql)).await?;
     Ok(Some(last))
 }

@@ -104,18 +104,21 @@ impl Pool {
     }
 
     /// Takes a connection. All statements on it together must finish within the pool's deadline, extended on a slow network.
-    pub(crate) async fn acquire(self: &Arc<Pool>) -> Result<Lease, Error> {
+    pub(crate) async fn acquire(self: &Arc<Pool>) -> Result<PooledConnection, Error> {
         self.acquire_until(Instant::now() + self.deadline).await
     }
 
     /// Like `acquire`, with an explicit deadline.
-    pub(crate) async fn acquire_until(self: &Arc<Pool>, deadline: Instant) -> Result<Lease, Error> {
+    pub(crate) async fn acquire_until(
+        self: &Arc<Pool>,
+        deadline: Instant,
+    ) -> Result<PooledConnection, Error> {
         let began = Instant::now();
         let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
         let acquire_by = deadline.min(began + self.deadline) + extension;
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let waiting = WaitingGuard(&self.waiting);
-        let leased = timeout_at(acquire_by, self.lease()).await;
+        let leased = timeout_at(acquire_by, self.pooled()).await;
         drop(waiting);
         let leased = leased.unwrap_or_else(|_| {
             Err(Error::Unavailable(format!(
@@ -123,10 +126,10 @@ impl Pool {
                 self.name
             )))
         });
-        let mut lease = leased.inspect_err(|failure| self.record_failure(failure))?;
+        let mut pooled = leased.inspect_err(|failure| self.record_failure(failure))?;
         // Time on a slow network does not count against the deadline, up to `extension`. The same applies to each statement.
-        lease.deadline = deadline + began.elapsed().min(extension);
-        Ok(lease)
+        pooled.deadline = deadline + began.elapsed().min(extension);
+        Ok(pooled)
     }
 
     pub(super) fn record_failure(&self, failure: &Error) {
@@ -164,16 +167,16 @@ impl Pool {
     }
 
     /// Waits for a connection. While the server has no room for another one, callers share those that are open.
-    async fn lease(self: &Arc<Pool>) -> Result<Lease, Error> {
+    async fn pooled(self: &Arc<Pool>) -> Result<PooledConnection, Error> {
         loop {
-            if let Some(lease) = self.try_lease().await? {
-                return Ok(lease);
+            if let Some(pooled) = self.try_lease().await? {
+                return Ok(pooled);
             }
         }
     }
 
     /// Waits for a permit, and returns an idle connection that still works, or else a new one. `None` if the server is full.
-    async fn try_lease(self: &Arc<Pool>) -> Result<Option<Lease>, Error> {
+    async fn try_lease(self: &Arc<Pool>) -> Result<Option<PooledConnection>, Error> {
         let closed = || Error::Unavailable("database is closed".into());
         let permit = self
             .permits
@@ -208,7 +211,10 @@ impl Pool {
     }
 
     /// Opens a connection. If the server is full, the permit is withheld for a while, so that callers queue for the other ones.
-    async fn grow(self: Arc<Pool>, permit: OwnedSemaphorePermit) -> Result<Option<Lease>, Error> {
+    async fn grow(
+        self: Arc<Pool>,
+        permit: OwnedSemaphorePermit,
+    ) -> Result<Option<PooledConnection>, Error> {
         let reason = match self.setup.connect().await {
             Ok((connection, primary_watch)) => {
                 return Ok(Some(self.lend(connection, primary_watch, permit)));
@@ -247,9 +253,9 @@ impl Pool {
         connection: PgConnection,
         primary_watch: PrimaryWatch,
         permit: OwnedSemaphorePermit,
-    ) -> Lease {
+    ) -> PooledConnection {
         self.open.fetch_add(1, Ordering::Relaxed);
-        Lease {
+        PooledConnection {
             connection: Some(connection),
             primary_watch,
             pool: self.clone(),
@@ -303,8 +309,8 @@ async fn close_stale_periodically(pool: Weak<Pool>) {
     }
 }
 
-/// A connection borrowed from the pool, which gets it back on drop. It is unrelated to a cluster member's lease.
-pub(crate) struct Lease {
+/// A connection borrowed from the pool, which gets it back on drop.
+pub(crate) struct PooledConnection {
     connection: Option<PgConnection>,
     primary_watch: PrimaryWatch,
     pool: Arc<Pool>,
@@ -316,11 +322,11 @@ pub(crate) struct Lease {
     in_transaction: bool,
 }
 
-impl Lease {
+impl PooledConnection {
     pub(super) fn connection(&mut self) -> &mut PgConnection {
         self.connection
             .as_mut()
-            .expect("a lease has its connection until it is dropped")
+            .expect("only dropping takes the connection")
     }
 
     /// Runs a statement until the deadline or a failover. With `commits`, a missing response means that the outcome is unknown.
@@ -459,7 +465,7 @@ impl Lease {
     }
 }
 
-impl Drop for Lease {
+impl Drop for PooledConnection {
     fn drop(&mut self) {
         let Some(connection) = self.connection.take() else {
             return;

@@ -2,16 +2,19 @@
 
 use async_trait::async_trait;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{Postgres, get};
 use crate::codec::{add_sorted, decode_strings, encode_strings};
 use crate::tables::check_key;
 use crate::{AccountId, BlockList, Error, Preferences};
 
 /// Locks the account and reads its block list.
-async fn block_list(lease: &mut Lease, account: AccountId) -> Result<Option<BlockList>, Error> {
+async fn block_list(
+    pooled: &mut PooledConnection,
+    account: AccountId,
+) -> Result<Option<BlockList>, Error> {
     let sql = "SELECT blocked_version, blocked FROM account WHERE id = $1 FOR UPDATE";
-    let row = lease.optional(sqlx::query(sql).bind(account.0)).await?;
+    let row = pooled.optional(sqlx::query(sql).bind(account.0)).await?;
     row.map(|row| {
         Ok(BlockList {
             version: get(&row, 0)?,
@@ -22,7 +25,7 @@ async fn block_list(lease: &mut Lease, account: AccountId) -> Result<Option<Bloc
 }
 
 async fn set_block_list(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     list: &mut BlockList,
 ) -> Result<(), Error> {
@@ -32,40 +35,40 @@ async fn set_block_list(
         .bind(account.0)
         .bind(list.version)
         .bind(encode_strings(&list.jids));
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 async fn block(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     jids: &[String],
     blocked_max: u32,
 ) -> Result<BlockList, Error> {
-    let mut list = block_list(lease, account)
+    let mut list = block_list(pooled, account)
         .await?
         .ok_or(Error::Conflict("the account no longer exists"))?;
     if add_sorted(&mut list.jids, jids) {
         if list.jids.len() > blocked_max as usize {
             return Err(Error::Conflict("the block list is full"));
         }
-        set_block_list(lease, account, &mut list).await?;
+        set_block_list(pooled, account, &mut list).await?;
     }
     Ok(list)
 }
 
 async fn unblock(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     jids: Option<&[String]>,
 ) -> Result<BlockList, Error> {
-    let Some(mut list) = block_list(lease, account).await? else {
+    let Some(mut list) = block_list(pooled, account).await? else {
         return Ok(BlockList::default());
     };
     let before = list.jids.len();
     list.jids
         .retain(|jid| jids.is_some_and(|unblocked| !unblocked.contains(jid)));
     if list.jids.len() != before {
-        set_block_list(lease, account, &mut list).await?;
+        set_block_list(pooled, account, &mut list).await?;
     }
     Ok(list)
 }
@@ -78,9 +81,9 @@ impl Preferences for Postgres {
         jids: &[String],
         blocked_max: u32,
     ) -> Result<BlockList, Error> {
-        let mut lease = self.begin().await?;
-        let result = block(&mut lease, account, jids, blocked_max).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = block(&mut pooled, account, jids, blocked_max).await;
+        pooled.end(result).await
     }
 
     async fn blocking_remove(
@@ -88,9 +91,9 @@ impl Preferences for Postgres {
         account: AccountId,
         jids: Option<&[String]>,
     ) -> Result<BlockList, Error> {
-        let mut lease = self.begin().await?;
-        let result = unblock(&mut lease, account, jids).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = unblock(&mut pooled, account, jids).await;
+        pooled.end(result).await
     }
 
     async fn private_set(

@@ -86,9 +86,9 @@ impl Pubsub for Postgres {
         now: Timestamp,
     ) -> Result<(), Error> {
         check_key("the name of a pubsub node", &[service, node])?;
-        let mut lease = self.begin().await?;
-        let result = create_bounded(&mut lease, service, node, config, nodes_max, now).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = create_bounded(&mut pooled, service, node, config, nodes_max, now).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_create_for(
@@ -101,9 +101,9 @@ impl Pubsub for Postgres {
         now: Timestamp,
     ) -> Result<(), Error> {
         check_key("the name of a pubsub node", &[service, node])?;
-        let mut lease = self.begin().await?;
-        let result = create_for(&mut lease, service, node, config, owner, nodes_max, now).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = create_for(&mut pooled, service, node, config, owner, nodes_max, now).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_node(&self, service: &str, name: &str) -> Result<Option<PubsubNode>, Error> {
@@ -145,9 +145,18 @@ impl Pubsub for Postgres {
         retention: PubsubRetention,
         extra: PubsubExtraChanges<'_>,
     ) -> Result<Vec<String>, Error> {
-        let mut lease = self.begin().await?;
-        let result = configure(&mut lease, service, node, config, version, retention, extra).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = configure(
+            &mut pooled,
+            service,
+            node,
+            config,
+            version,
+            retention,
+            extra,
+        )
+        .await;
+        pooled.end(result).await
     }
 
     async fn pubsub_delete(
@@ -156,9 +165,9 @@ impl Pubsub for Postgres {
         node: i64,
         notification: Option<&[u8]>,
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = delete(&mut lease, service, node, notification).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = delete(&mut pooled, service, node, notification).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_publish(
@@ -170,22 +179,24 @@ impl Pubsub for Postgres {
         events: Option<&PubsubNotifications>,
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
-        let mut lease = self.begin().await?;
+        let mut pooled = self.begin().await?;
         // The node has no queued notifications up to the number `floor`, so the check of its queue's limit starts there.
         let floor = self.pubsub_floors.current().of(node);
         let result =
-            publish_within(&mut lease, service, node, item, conditions, events, floor).await;
-        lease.end(result).await
+            publish_within(&mut pooled, service, node, item, conditions, events, floor).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_notify(&self, service: &str, node: i64, event: &[u8]) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
+        let mut pooled = self.begin().await?;
         let floor = self.pubsub_floors.current().of(node);
-        let result = match lock_node(&mut lease, service, node).await {
-            Ok(true) => enqueue(&mut lease, node, floor, event).await.map(|()| true),
+        let result = match lock_node(&mut pooled, service, node).await {
+            Ok(true) => enqueue(&mut pooled, node, floor, event)
+                .await
+                .map(|()| true),
             other => other,
         };
-        lease.end(result).await
+        pooled.end(result).await
     }
 
     async fn pubsub_bytes(&self, service: &str) -> Result<u64, Error> {
@@ -200,9 +211,9 @@ impl Pubsub for Postgres {
     }
 
     async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error> {
-        let mut lease = self.begin_upkeep().await?;
-        let result = expire(&mut lease, node, limit, now).await;
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = expire(&mut pooled, node, limit, now).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_items(
@@ -297,9 +308,9 @@ impl Pubsub for Postgres {
         ids: &[String],
         notification: Option<&[u8]>,
     ) -> Result<Vec<String>, Error> {
-        let mut lease = self.begin().await?;
-        let result = retract(&mut lease, service, node, ids, notification).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = retract(&mut pooled, service, node, ids, notification).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_purge(
@@ -308,9 +319,9 @@ impl Pubsub for Postgres {
         node: i64,
         notification: Option<&[u8]>,
     ) -> Result<u64, Error> {
-        let mut lease = self.begin().await?;
-        let result = purge(&mut lease, service, node, notification).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = purge(&mut pooled, service, node, notification).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_subscribe(
@@ -324,9 +335,9 @@ impl Pubsub for Postgres {
             "the address of a subscriber",
             &[&subscription.jid, &subscription.subid],
         )?;
-        let mut lease = self.begin().await?;
-        let result = subscribe(&mut lease, service, node, subscription, subscriptions_max).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = subscribe(&mut pooled, service, node, subscription, subscriptions_max).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_resubscribe(
@@ -336,9 +347,9 @@ impl Pubsub for Postgres {
         subscription: &PubsubRelation,
         state: &str,
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = resubscribe(&mut lease, service, node, subscription, state).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = resubscribe(&mut pooled, service, node, subscription, state).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_end_subscriptions(&self, now: Timestamp, limit: u32) -> Result<u64, Error> {
@@ -346,10 +357,10 @@ impl Pubsub for Postgres {
         let sql = "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
                    (SELECT node, jid, subid FROM pubsub_subscription WHERE ends_at <= $1 LIMIT $2)
                    AND ends_at <= $1";
-        let mut lease = self.begin_upkeep().await?;
+        let mut pooled = self.begin_upkeep().await?;
         let statement = sqlx::query(sql).bind(now.0).bind(i64::from(limit));
-        let result = lease.execute(statement).await;
-        lease.end(result).await
+        let result = pooled.execute(statement).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_unsubscribe(
@@ -403,9 +414,9 @@ impl Pubsub for Postgres {
         node: i64,
         affiliations: &[PubsubRelation],
     ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = affiliate(&mut lease, service, node, affiliations).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = affiliate(&mut pooled, service, node, affiliations).await;
+        pooled.end(result).await
     }
 
     async fn pubsub_forget(&self, account: &str) -> Result<(), Error> {

@@ -10,7 +10,7 @@
 
 use sqlx::AssertSqlSafe;
 
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::pubsub_collections::apply_moves;
 use super::pubsub_events::{add_events, enqueue, enqueue_or_drop};
 use super::{get, ids, scalar};
@@ -23,19 +23,27 @@ use crate::{
 const REMOVE_STEP_ROWS: i64 = 500;
 
 /// Locks a node of the service, if it exists, to serialise changes to its data.
-pub(super) async fn lock_node(lease: &mut Lease, service: &str, node: i64) -> Result<bool, Error> {
+pub(super) async fn lock_node(
+    pooled: &mut PooledConnection,
+    service: &str,
+    node: i64,
+) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_node WHERE id = $1 AND service = $2 FOR UPDATE";
-    let found = lease.optional(sqlx::query(sql).bind(node).bind(service));
+    let found = pooled.optional(sqlx::query(sql).bind(node).bind(service));
     Ok(found.await?.is_some())
 }
 
 /// Deletes all but the newest `items_max`; returns their ids, oldest first.
-async fn trim(lease: &mut Lease, node_id: i64, items_max: u32) -> Result<Vec<String>, Error> {
+async fn trim(
+    pooled: &mut PooledConnection,
+    node_id: i64,
+    items_max: u32,
+) -> Result<Vec<String>, Error> {
     // `seq > 0` makes the planner walk the index by number instead of sorting the items.
     let sql =
         "SELECT id, seq FROM pubsub_item WHERE node = $1 AND seq > 0 ORDER BY seq DESC OFFSET $2";
     let statement = sqlx::query(sql).bind(node_id).bind(i64::from(items_max));
-    let mut evicted = lease.all(statement).await?;
+    let mut evicted = pooled.all(statement).await?;
     evicted.reverse();
     if let (Some(oldest), Some(newest)) = (evicted.first(), evicted.last()) {
         let sql = "DELETE FROM pubsub_item WHERE node = $1 AND seq BETWEEN $2 AND $3";
@@ -43,38 +51,41 @@ async fn trim(lease: &mut Lease, node_id: i64, items_max: u32) -> Result<Vec<Str
             .bind(node_id)
             .bind(get::<i64>(oldest, 1)?)
             .bind(get::<i64>(newest, 1)?);
-        lease.execute(statement).await?;
+        pooled.execute(statement).await?;
     }
     evicted.iter().map(|row| get(row, 0)).collect()
 }
 
 /// Serialises the creation and moving of nodes per service or owner, so that concurrent calls cannot exceed a limit.
-async fn lock_for_node_limit(lease: &mut Lease, scope: &str) -> Result<(), Error> {
+async fn lock_for_node_limit(pooled: &mut PooledConnection, scope: &str) -> Result<(), Error> {
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 0))";
-    lease.execute(sqlx::query(lock).bind(scope)).await.map(drop)
+    pooled
+        .execute(sqlx::query(lock).bind(scope))
+        .await
+        .map(drop)
 }
 
 pub(super) async fn create_bounded(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: &str,
     config: &[u8],
     nodes_max: u32,
     now: Timestamp,
 ) -> Result<(), Error> {
-    lock_for_node_limit(lease, service).await?;
-    let count = lease
+    lock_for_node_limit(pooled, service).await?;
+    let count = pooled
         .optional(sqlx::query("SELECT count(*) FROM pubsub_node WHERE service = $1").bind(service))
         .await?;
     if scalar::<i64>(count)?.unwrap_or(0) >= i64::from(nodes_max) {
         return Err(Error::Conflict("the service has too many nodes"));
     }
-    create(lease, service, node, config, now).await.map(drop)
+    create(pooled, service, node, config, now).await.map(drop)
 }
 
 /// Creates a node with `owner` as its owner. `pubsub_maker` records who created it, because `nodes_max` applies per creator.
 pub(super) async fn create_for(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: &str,
     config: &[u8],
@@ -82,28 +93,28 @@ pub(super) async fn create_for(
     nodes_max: u32,
     now: Timestamp,
 ) -> Result<(), Error> {
-    lock_for_node_limit(lease, owner).await?;
+    lock_for_node_limit(pooled, owner).await?;
     let sql = "SELECT count(*) FROM pubsub_maker WHERE maker = $1 AND service = $2";
-    let created_count = lease
+    let created_count = pooled
         .optional(sqlx::query(sql).bind(owner).bind(service))
         .await?;
     if scalar::<i64>(created_count)?.unwrap_or(0) >= i64::from(nodes_max) {
         return Err(Error::Full("pubsub nodes of the account"));
     }
-    let node_id = create(lease, service, node, config, now).await?;
+    let node_id = create(pooled, service, node, config, now).await?;
     let sql = "INSERT INTO pubsub_maker (node, maker, service) VALUES ($1, $2, $3)";
     let statement = sqlx::query(sql).bind(node_id).bind(owner).bind(service);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     let sql =
         "INSERT INTO pubsub_affiliation (node, jid, state, options) VALUES ($1, $2, 'owner', '')";
-    lease
+    pooled
         .execute(sqlx::query(sql).bind(node_id).bind(owner))
         .await
         .map(drop)
 }
 
 async fn create(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: &str,
     config: &[u8],
@@ -119,14 +130,14 @@ async fn create(
         .bind(node)
         .bind(config)
         .bind(now.0);
-    let node_id = scalar(lease.optional(statement).await?)?;
+    let node_id = scalar(pooled.optional(statement).await?)?;
     node_id.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
 /// Replaces a node's configuration if it still has this `version`, and applies the new retention limits. `extra` has a
 /// notification and moves between collections for the same transaction. Returns the ids of the items that no longer fit.
 pub(super) async fn configure(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     config: &[u8],
@@ -135,7 +146,7 @@ pub(super) async fn configure(
     extra: PubsubExtraChanges<'_>,
 ) -> Result<Vec<String>, Error> {
     if !extra.moves.is_empty() {
-        lock_for_node_limit(lease, service).await?;
+        lock_for_node_limit(pooled, service).await?;
     }
     let sql = "UPDATE pubsub_node SET config = $3, version = version + 1
                WHERE id = $1 AND service = $2 AND version = $4";
@@ -144,38 +155,41 @@ pub(super) async fn configure(
         .bind(service)
         .bind(config)
         .bind(version);
-    if lease.execute(statement).await? == 0 {
+    if pooled.execute(statement).await? == 0 {
         return Err(Error::Conflict("the pubsub node has changed"));
     }
     if let Some(notification) = extra.notification {
-        enqueue_or_drop(lease, node, &[notification]).await?;
+        enqueue_or_drop(pooled, node, &[notification]).await?;
     }
-    apply_moves(lease, service, extra.moves).await?;
-    set_max_age(lease, node, retention.seconds).await?;
-    trim(lease, node, retention.items).await
+    apply_moves(pooled, service, extra.moves).await?;
+    set_max_age(pooled, node, retention.seconds).await?;
+    trim(pooled, node, retention.items).await
 }
 
 /// The size of a service's items: each node's `bytes`, plus the change that a busy node has since counted in `pubsub_counter`.
-pub(super) async fn stored_bytes(lease: &mut Lease, service: &str) -> Result<u64, Error> {
+pub(super) async fn stored_bytes(
+    pooled: &mut PooledConnection,
+    service: &str,
+) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(bytes), 0)::bigint + coalesce(sum(CASE WHEN item_seq > 100 THEN
                (SELECT c.bytes FROM pubsub_counter c WHERE c.node = n.id ORDER BY c.seq DESC LIMIT 1) END), 0)::bigint
                FROM pubsub_node n WHERE service = $1";
-    let row = lease.optional(sqlx::query(sql).bind(service)).await?;
+    let row = pooled.optional(sqlx::query(sql).bind(service)).await?;
     Ok(scalar::<i64>(row)?.unwrap_or(0).unsigned_abs())
 }
 
 pub(super) async fn delete(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     notification: Option<&[u8]>,
 ) -> Result<bool, Error> {
-    if !lock_node(lease, service, node).await? {
+    if !lock_node(pooled, service, node).await? {
         return Ok(false);
     }
     if let Some(notification) = notification {
         // The queue limit does not apply to a node's last event.
-        add_events(lease, node, &[notification]).await?;
+        add_events(pooled, node, &[notification]).await?;
     }
     // The node stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name. `pubsub_gone`
     // lists it for `remove_node_step`. If it is a collection, its children are detached from it.
@@ -184,18 +198,21 @@ pub(super) async fn delete(
         "INSERT INTO pubsub_gone (node) VALUES ($1)",
         "DELETE FROM pubsub_child WHERE collection = $1",
     ] {
-        lease.execute(sqlx::query(sql).bind(node)).await?;
+        pooled.execute(sqlx::query(sql).bind(node)).await?;
     }
-    remove_node_step(lease, Some(node)).await?;
+    remove_node_step(pooled, Some(node)).await?;
     Ok(true)
 }
 
 /// Deletes some rows of a deleted node (the given one, or any) whose subscribers have all been notified. Once few rows remain,
 /// deletes the node too. Returns the number of rows.
-pub(super) async fn remove_node_step(lease: &mut Lease, node: Option<i64>) -> Result<u64, Error> {
+pub(super) async fn remove_node_step(
+    pooled: &mut PooledConnection,
+    node: Option<i64>,
+) -> Result<u64, Error> {
     let sql = "SELECT g.node FROM pubsub_gone g WHERE ($1::bigint IS NULL OR g.node = $1)
                AND NOT EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = g.node) LIMIT 1";
-    let found = lease.optional(sqlx::query(sql).bind(node)).await?;
+    let found = pooled.optional(sqlx::query(sql).bind(node)).await?;
     let Some(node) = scalar::<i64>(found)? else {
         return Ok(0);
     };
@@ -206,18 +223,18 @@ pub(super) async fn remove_node_step(lease: &mut Lease, node: Option<i64>) -> Re
         "DELETE FROM pubsub_item WHERE (node, id) IN (SELECT node, id FROM pubsub_item WHERE node = $1 LIMIT $2)",
     ] {
         let step = sqlx::query(sql).bind(node).bind(REMOVE_STEP_ROWS);
-        deleted += lease.execute(step).await?;
+        deleted += pooled.execute(step).await?;
         if deleted >= REMOVE_STEP_ROWS.unsigned_abs() {
             return Ok(deleted);
         }
     }
     let sql = "DELETE FROM pubsub_node WHERE id = $1";
-    Ok(deleted + lease.execute(sqlx::query(sql).bind(node)).await?)
+    Ok(deleted + pooled.execute(sqlx::query(sql).bind(node)).await?)
 }
 
 /// Publishes an item and queues its notifications. Returns `Full` if that makes the service grow beyond its size limit.
 pub(super) async fn publish_within(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     item: &PubsubItem,
@@ -227,29 +244,29 @@ pub(super) async fn publish_within(
 ) -> Result<Option<PublishOutcome>, Error> {
     let has_size_limit = conditions.service_bytes < u64::MAX;
     let before = if has_size_limit {
-        stored_bytes(lease, service).await?
+        stored_bytes(pooled, service).await?
     } else {
         0
     };
-    let Some(outcome) = publish(lease, service, node, item, conditions).await? else {
+    let Some(outcome) = publish(pooled, service, node, item, conditions).await? else {
         return Ok(None);
     };
     if has_size_limit {
-        let after = stored_bytes(lease, service).await?;
+        let after = stored_bytes(pooled, service).await?;
         // A service that is already over its limit may still replace an item with one that is no larger.
         if after > before && after > conditions.service_bytes {
             return Err(Error::Full("the items of a pubsub service"));
         }
     }
     if let Some(notification) = notification {
-        enqueue(lease, node, floor, &notification.message).await?;
+        enqueue(pooled, node, floor, &notification.message).await?;
         // `retraction` builds the notification about the old items that have made room for this one.
         if let Some(retraction) = notification
             .retraction
             .as_ref()
             .filter(|_| !outcome.trimmed.is_empty())
         {
-            enqueue(lease, node, floor, &retraction(&outcome.trimmed)).await?;
+            enqueue(pooled, node, floor, &retraction(&outcome.trimmed)).await?;
         }
     }
     Ok(Some(outcome))
@@ -257,7 +274,7 @@ pub(super) async fn publish_within(
 
 /// Stores an item, replacing any with the same id, and applies the retention limits. `None` if the node does not exist.
 async fn publish(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node_id: i64,
     item: &PubsubItem,
@@ -265,7 +282,7 @@ async fn publish(
 ) -> Result<Option<PublishOutcome>, Error> {
     let sql = "SELECT version FROM pubsub_node WHERE id = $1 AND service = $2 FOR NO KEY UPDATE";
     let statement = sqlx::query(sql).bind(node_id).bind(service);
-    let Some(version) = scalar::<i64>(lease.optional(statement).await?)? else {
+    let Some(version) = scalar::<i64>(pooled.optional(statement).await?)? else {
         return Ok(None);
     };
     if !conditions.replaces_others {
@@ -273,7 +290,7 @@ async fn publish(
         let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND id = $2
                    AND split_part(publisher, '/', 1) <> split_part($3, '/', 1)";
         let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
-        let others = lease.optional(statement.bind(&item.publisher)).await?;
+        let others = pooled.optional(statement.bind(&item.publisher)).await?;
         if others.is_some() {
             return Err(Error::Conflict(
                 "the pubsub item belongs to another publisher",
@@ -282,7 +299,7 @@ async fn publish(
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1 AND id = $2";
     let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
-    let replaced = lease.execute(statement).await? > 0;
+    let replaced = pooled.execute(statement).await? > 0;
     let sql = "INSERT INTO pubsub_item (node, id, seq, publisher, payload, at) VALUES ($1, $2, pubsub_next_seq($1), $3, $4, $5)";
     let statement = sqlx::query(sql)
         .bind(node_id)
@@ -290,18 +307,22 @@ async fn publish(
         .bind(&item.publisher)
         .bind(&item.payload[..])
         .bind(item.at.0);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     let mut trimmed = Vec::new();
     // The caller took the limits from this version of the configuration. Outdated limits could delete too many items.
     if version == conditions.version {
-        set_max_age(lease, node_id, conditions.retention.seconds).await?;
-        trimmed = trim(lease, node_id, conditions.retention.items).await?;
+        set_max_age(pooled, node_id, conditions.retention.seconds).await?;
+        trimmed = trim(pooled, node_id, conditions.retention.items).await?;
     }
     Ok(Some(PublishOutcome { replaced, trimmed }))
 }
 
 /// Records the maximum age of a node's items for the current version of its configuration, or removes it.
-async fn set_max_age(lease: &mut Lease, node_id: i64, seconds: Option<u32>) -> Result<(), Error> {
+async fn set_max_age(
+    pooled: &mut PooledConnection,
+    node_id: i64,
+    seconds: Option<u32>,
+) -> Result<(), Error> {
     let statement = match seconds {
         Some(seconds) => {
             let sql = "INSERT INTO pubsub_expiry (node, seconds, version)
@@ -311,13 +332,13 @@ async fn set_max_age(lease: &mut Lease, node_id: i64, seconds: Option<u32>) -> R
         }
         None => sqlx::query("DELETE FROM pubsub_expiry WHERE node = $1").bind(node_id),
     };
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 /// Deletes up to `limit` items that are older than the node's maximum age, and returns their number. An age that was recorded for
 /// an earlier version of the configuration is ignored.
 pub(super) async fn expire(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     node: i64,
     limit: u32,
     now: Timestamp,
@@ -325,7 +346,7 @@ pub(super) async fn expire(
     // Lock the node before its items, as `publish` does, so that the two cannot deadlock.
     let sql = "SELECT e.seconds FROM pubsub_node n JOIN pubsub_expiry e ON e.node = n.id AND e.version = n.version
                WHERE n.id = $1 FOR UPDATE OF n";
-    let seconds: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(node)).await?)?;
+    let seconds: Option<i64> = scalar(pooled.optional(sqlx::query(sql).bind(node)).await?)?;
     let Some(seconds) = seconds else {
         return Ok(0);
     };
@@ -333,44 +354,44 @@ pub(super) async fn expire(
                (SELECT seq FROM pubsub_item WHERE node = $1 AND at < $2 ORDER BY seq LIMIT $3)";
     let before = now.minus_seconds(seconds.unsigned_abs());
     let statement = sqlx::query(sql).bind(node).bind(before.0);
-    lease.execute(statement.bind(i64::from(limit))).await
+    pooled.execute(statement.bind(i64::from(limit))).await
 }
 
 /// Deletes these items, and returns the ids of those that existed, in the order of `ids`.
 pub(super) async fn retract(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     ids: &[String],
     notification: Option<&[u8]>,
 ) -> Result<Vec<String>, Error> {
-    if !lock_node(lease, service, node).await? {
+    if !lock_node(pooled, service, node).await? {
         return Ok(Vec::new());
     }
     let sql = "WITH d AS (DELETE FROM pubsub_item WHERE node = $1 AND id = ANY ($2) RETURNING id)
                SELECT d.id FROM unnest($2::text[]) WITH ORDINALITY w (id, place) JOIN d ON d.id = w.id
                ORDER BY w.place";
-    let rows = lease.all(sqlx::query(sql).bind(node).bind(ids)).await?;
+    let rows = pooled.all(sqlx::query(sql).bind(node).bind(ids)).await?;
     if let Some(notification) = notification.filter(|_| !rows.is_empty()) {
-        enqueue(lease, node, 0, notification).await?;
+        enqueue(pooled, node, 0, notification).await?;
     }
     rows.iter().map(|row| get(row, 0)).collect()
 }
 
 pub(super) async fn purge(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     notification: Option<&[u8]>,
 ) -> Result<u64, Error> {
-    if !lock_node(lease, service, node).await? {
+    if !lock_node(pooled, service, node).await? {
         return Ok(0);
     }
     if let Some(notification) = notification {
-        enqueue(lease, node, 0, notification).await?;
+        enqueue(pooled, node, 0, notification).await?;
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1";
-    lease.execute(sqlx::query(sql).bind(node)).await
+    pooled.execute(sqlx::query(sql).bind(node)).await
 }
 
 /// Binds a subscription's key ($1 to $3) and its other columns ($4 to $6).
@@ -385,17 +406,17 @@ fn bind_subscription<'q>(sql: &'static str, node: i64, new: &'q PubsubRelation) 
 }
 
 pub(super) async fn subscribe(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     new: &PubsubRelation,
     subscriptions_max: u32,
 ) -> Result<(), Error> {
-    if !lock_node(lease, service, node).await? {
+    if !lock_node(pooled, service, node).await? {
         return Err(Error::Conflict("no such pubsub node"));
     }
     let sql = "SELECT subscriptions FROM pubsub_size WHERE node = $1";
-    let count: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(node)).await?)?;
+    let count: Option<i64> = scalar(pooled.optional(sqlx::query(sql).bind(node)).await?)?;
     if count.unwrap_or(0) >= i64::from(subscriptions_max) {
         return Err(Error::Full("subscriptions of the pubsub node"));
     }
@@ -404,7 +425,7 @@ pub(super) async fn subscribe(
     // higher number.
     let sql = "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                SELECT id, $2, $3, $4, $5, $6, item_seq FROM pubsub_node WHERE id = $1 ON CONFLICT DO NOTHING";
-    match lease.execute(bind_subscription(sql, node, new)).await? {
+    match pooled.execute(bind_subscription(sql, node, new)).await? {
         0 => Err(Error::Conflict("the pubsub subscription already exists")),
         _ => Ok(()),
     }
@@ -412,7 +433,7 @@ pub(super) async fn subscribe(
 
 /// Replaces a subscription with `new` if its stored state is still `state`, and returns whether it did.
 pub(super) async fn resubscribe(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     new: &PubsubRelation,
@@ -420,23 +441,23 @@ pub(super) async fn resubscribe(
 ) -> Result<bool, Error> {
     let sql = "UPDATE pubsub_subscription SET state = $4, options = $5, ends_at = $6
                WHERE node = $1 AND jid = $2 AND subid = $3 AND state = $7";
-    Ok(lock_node(lease, service, node).await?
-        && lease
+    Ok(lock_node(pooled, service, node).await?
+        && pooled
             .execute(bind_subscription(sql, node, new).bind(state))
             .await?
             > 0)
 }
 
 pub(super) async fn affiliate(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     node: i64,
     affiliations: &[PubsubRelation],
 ) -> Result<(), Error> {
-    if !lock_node(lease, service, node).await? {
+    if !lock_node(pooled, service, node).await? {
         return Err(Error::Conflict("no such pubsub node"));
     }
-    let was_owned = has_owner(lease, node).await?;
+    let was_owned = has_owner(pooled, node).await?;
     for new in affiliations {
         let statement = match new.state.as_str() {
             "none" => {
@@ -453,15 +474,18 @@ pub(super) async fn affiliate(
                     .bind(&new.options[..])
             }
         };
-        lease.execute(statement).await?;
+        pooled.execute(statement).await?;
     }
-    if was_owned && !has_owner(lease, node).await? {
+    if was_owned && !has_owner(pooled, node).await? {
         return Err(Error::Conflict("the pubsub node needs an owner"));
     }
     Ok(())
 }
 
-async fn has_owner(lease: &mut Lease, node: i64) -> Result<bool, Error> {
+async fn has_owner(pooled: &mut PooledConnection, node: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_affiliation WHERE node = $1 AND state = 'owner' LIMIT 1";
-    Ok(lease.optional(sqlx::query(sql).bind(node)).await?.is_some())
+    Ok(pooled
+        .optional(sqlx::query(sql).bind(node))
+        .await?
+        .is_some())
 }

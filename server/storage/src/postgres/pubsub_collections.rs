@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::pubsub::{NODE, node};
 use super::pubsub_events::enqueue_or_drop;
 use super::{Postgres, get, scalar};
@@ -45,7 +45,7 @@ const SHAPES: &str = "SELECT
 /// A move's `from` and `to` each hold a collection's id and the notification for that collection's subscribers. They are `None`
 /// if the node was, or will be, in no collection.
 pub(super) async fn apply_moves(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     moves: &[PubsubMove],
 ) -> Result<(), Error> {
@@ -61,14 +61,14 @@ pub(super) async fn apply_moves(
     let ids = Vec::from_iter(ids);
     // All moved nodes and their new parents must exist on this service.
     let sql = "SELECT count(*) FILTER (WHERE service = $1) FROM pubsub_node WHERE id = ANY ($2)";
-    let count = lease.optional(sqlx::query(sql).bind(service).bind(&ids));
+    let count = pooled.optional(sqlx::query(sql).bind(service).bind(&ids));
     if scalar::<i64>(count.await?)? != Some(ids.len() as i64) {
         return Err(Error::Conflict("no such pubsub node"));
     }
     // Remove the old links, and apply the moves to them in memory. Each move must start from the parent that it expects.
     let sql = "DELETE FROM pubsub_child WHERE node = ANY ($1) RETURNING node, collection";
     let mut parents = HashMap::<i64, i64>::new();
-    for row in &lease.all(sqlx::query(sql).bind(&nodes)).await? {
+    for row in &pooled.all(sqlx::query(sql).bind(&nodes)).await? {
         parents.insert(get(row, 0)?, get(row, 1)?);
     }
     for change in moves {
@@ -81,13 +81,13 @@ pub(super) async fn apply_moves(
     }
     let (children, collections): (Vec<i64>, Vec<i64>) = parents.into_iter().unzip();
     let sql = "INSERT INTO pubsub_child (node, collection) SELECT * FROM unnest($1::bigint[], $2::bigint[])";
-    lease
+    pooled
         .execute(sqlx::query(sql).bind(children).bind(collections))
         .await?;
     let shapes = sqlx::query(SHAPES)
         .bind(&nodes)
         .bind(i64::from(COLLECTIONS_ABOVE_MAX));
-    for row in &lease.all(shapes).await? {
+    for row in &pooled.all(shapes).await? {
         let (above, below, size): (i64, i64, i64) = (get(row, 0)?, get(row, 1)?, get(row, 2)?);
         check_tree(above as u32, below as u32, size as u32)?;
     }
@@ -103,7 +103,7 @@ pub(super) async fn apply_moves(
         }
     }
     for (collection, messages) in notifications {
-        enqueue_or_drop(lease, collection, &messages).await?;
+        enqueue_or_drop(pooled, collection, &messages).await?;
     }
     Ok(())
 }

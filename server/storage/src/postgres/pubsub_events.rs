@@ -13,7 +13,7 @@
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Postgres, get};
@@ -21,42 +21,46 @@ use crate::pubsub_events::check_pending_limits;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubPendingNode, PubsubRelation};
 
 /// The number and total size of a node's queued notifications, which are all above `floor`.
-async fn pending(lease: &mut Lease, node: i64, floor: i64) -> Result<(i64, i64), Error> {
+async fn pending(
+    pooled: &mut PooledConnection,
+    node: i64,
+    floor: i64,
+) -> Result<(i64, i64), Error> {
     let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1 AND seq > $2";
-    let row = lease.one(sqlx::query(sql).bind(node).bind(floor)).await?;
+    let row = pooled.one(sqlx::query(sql).bind(node).bind(floor)).await?;
     Ok((get(&row, 0)?, get(&row, 1)?))
 }
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
 pub(super) async fn enqueue(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     node: i64,
     floor: i64,
     message: &[u8],
 ) -> Result<(), Error> {
-    check_pending_limits(pending(lease, node, floor).await?)?;
-    add_events(lease, node, &[message]).await
+    check_pending_limits(pending(pooled, node, floor).await?)?;
+    add_events(pooled, node, &[message]).await
 }
 
 /// Like [`enqueue`], but drops the notifications that do not fit: a change matters more than its notification.
 pub(super) async fn enqueue_or_drop(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     node: i64,
     messages: &[&[u8]],
 ) -> Result<(), Error> {
-    let (count, mut bytes) = pending(lease, node, 0).await?;
+    let (count, mut bytes) = pending(pooled, node, 0).await?;
     let mut fitting = 0_usize;
     while fitting < messages.len() && check_pending_limits((count + fitting as i64, bytes)).is_ok()
     {
         bytes += messages[fitting].len() as i64;
         fitting += 1;
     }
-    add_events(lease, node, &messages[..fitting]).await
+    add_events(pooled, node, &messages[..fitting]).await
 }
 
 /// Queues notifications regardless of the limit, if the node has subscribers or is in a collection.
 pub(super) async fn add_events(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     node: i64,
     messages: &[&[u8]],
 ) -> Result<(), Error> {
@@ -65,14 +69,16 @@ pub(super) async fn add_events(
                SELECT $1, pubsub_next_seq($1), message, '' FROM unnest($2::bytea[]) message
                WHERE EXISTS (SELECT 1 FROM pubsub_size WHERE node = $1) OR EXISTS (SELECT 1 FROM pubsub_child WHERE node = $1)";
     let statement = sqlx::query(sql).bind(node).bind(messages.to_vec());
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 /// Deletes an event that has been sent. If it was the last one of a deleted node, this also starts to remove that node.
-async fn complete_event(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Error> {
+async fn complete_event(pooled: &mut PooledConnection, node: i64, seq: i64) -> Result<(), Error> {
     let sql = "DELETE FROM pubsub_event WHERE node = $1 AND seq = $2";
-    lease.execute(sqlx::query(sql).bind(node).bind(seq)).await?;
-    remove_node_step(lease, Some(node)).await.map(drop)
+    pooled
+        .execute(sqlx::query(sql).bind(node).bind(seq))
+        .await?;
+    remove_node_step(pooled, Some(node)).await.map(drop)
 }
 
 #[async_trait]
@@ -179,9 +185,9 @@ impl PubsubEvents for Postgres {
         up_to: Option<&str>,
     ) -> Result<(), Error> {
         let Some(jid) = up_to else {
-            let mut lease = self.begin().await?;
-            let result = complete_event(&mut lease, node, seq).await;
-            return lease.end(result).await;
+            let mut pooled = self.begin().await?;
+            let result = complete_event(&mut pooled, node, seq).await;
+            return pooled.end(result).await;
         };
         let sql = "UPDATE pubsub_event SET told = $3 WHERE node = $1 AND seq = $2 RETURNING 1";
         let statement = sqlx::query(sql).bind(node).bind(seq).bind(jid);

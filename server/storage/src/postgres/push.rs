@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::statement::Builder;
 use super::{Postgres, get};
 use crate::{AccountId, Error, Push, PushDue, PushRegistration, Timestamp};
@@ -46,7 +46,7 @@ pub(super) fn add(builder: &mut Builder, markers: &[PushDue]) -> Result<(), Erro
 }
 
 async fn register(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     new: &PushRegistration,
     max: u32,
@@ -62,14 +62,14 @@ async fn register(
         .bind(&new.request)
         .bind(new.enabled_at.0)
         .bind(i64::from(new.refusals));
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     // Keep `max` registrations: the new one, then those with the fewest refused notifications, and among them the newest.
     let sql = "DELETE FROM push_registration WHERE account = $1 AND device IN
                (SELECT device FROM push_registration WHERE account = $1
                 ORDER BY device <> $2, refusals, enabled_at DESC OFFSET $3)";
     let statement = sqlx::query(sql).bind(account.0).bind(new.device);
     let statement = statement.bind(i64::from(max));
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 #[async_trait]
@@ -80,9 +80,9 @@ impl Push for Postgres {
         registration: &PushRegistration,
         max: u32,
     ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = register(&mut lease, account, registration, max).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = register(&mut pooled, account, registration, max).await;
+        pooled.end(result).await
     }
 
     async fn push_registrations(&self, account: AccountId) -> Result<Vec<PushRegistration>, Error> {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::archive::LAST_POSITION;
 use super::connection::MUST_OWN;
 use super::failover::NO_RESPONSE;
-use super::pool::{Lease, Pool};
+use super::pool::{Pool, PooledConnection};
 use super::{get, scalar};
 use crate::{AccountId, Error, PoolState};
 
@@ -63,7 +63,7 @@ impl Replica {
     }
 
     /// A connection to the replica if it is fresh and has this owner's newest row.
-    pub(super) async fn lease(&self, owner: AccountId) -> Option<Lease> {
+    pub(super) async fn pooled(&self, owner: AccountId) -> Option<PooledConnection> {
         let failed_at = *self.failed_at.lock();
         if failed_at.is_some_and(|at| at.elapsed() < CHECK_INTERVAL) {
             return None;
@@ -80,19 +80,19 @@ impl Replica {
             .ok()??;
         let (newest, primary_lsn): (Option<i64>, String) = (get(&row, 0).ok()?, get(&row, 1).ok()?);
         let fresh_lease = async {
-            let mut lease = self.pool.acquire().await?;
+            let mut pooled = self.pool.acquire().await?;
             let sql = format!("SELECT ({LAST_POSITION}) IS NOT DISTINCT FROM $4 AND {IS_FRESH}");
             let statement = sqlx::query(AssertSqlSafe(sql))
                 .bind(owner.0)
                 .bind(primary_lsn)
                 .bind(self.staleness_ms())
                 .bind(newest);
-            let is_fresh = scalar::<Option<bool>>(lease.optional(statement).await?)?;
-            Ok::<_, Error>((is_fresh.flatten() == Some(true)).then_some(lease))
+            let is_fresh = scalar::<Option<bool>>(pooled.optional(statement).await?)?;
+            Ok::<_, Error>((is_fresh.flatten() == Some(true)).then_some(pooled))
         };
         let limit = FRESHNESS_TIMEOUT + self.pool.extension(FRESHNESS_ROUND_TRIPS);
         match timeout(limit, fresh_lease).await {
-            Ok(Ok(lease)) => return lease,
+            Ok(Ok(pooled)) => return pooled,
             Ok(Err(error)) => self.fail(&error),
             Err(_) => self.fail(&Error::Unavailable(format!(
                 "{NO_RESPONSE} within {} ms",

@@ -22,7 +22,7 @@ use sqlx::postgres::PgRow;
 
 use super::archive_databases::erasure::record_removal;
 use super::conversations::LAST_POSITION;
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::{Postgres, flag, get, hooks, ids, scalar};
 use crate::rooms::{NO_ROOM, memberships};
 use crate::tables::check_key;
@@ -107,7 +107,7 @@ fn gone(row: &PgRow) -> Result<RoomGone, Error> {
 }
 
 async fn create(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     service: &str,
     name: &str,
     settings: &RoomSettings,
@@ -117,12 +117,12 @@ async fn create(
 ) -> Result<AccountId, Error> {
     // Lock the owner, so that concurrent calls cannot exceed `rooms_max`.
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 1))";
-    lease.execute(sqlx::query(lock).bind(owner)).await?;
+    pooled.execute(sqlx::query(lock).bind(owner)).await?;
     let sql = "SELECT count(*) FROM room_affiliation a JOIN room r ON r.id = a.room
                WHERE a.jid = $1 AND a.affiliation = 'owner' AND r.service = $2";
     // An administrator has no limit, and may give one owner any number of rooms.
     if rooms_max < u32::MAX {
-        let owned = lease.optional(sqlx::query(sql).bind(owner).bind(service));
+        let owned = pooled.optional(sqlx::query(sql).bind(owner).bind(service));
         if scalar::<i64>(owned.await?)?.unwrap_or(0) >= i64::from(rooms_max) {
             return Err(Error::Full("rooms of the account"));
         }
@@ -140,27 +140,27 @@ async fn create(
         .bind(i16::from(settings.public))
         .bind(i16::from(settings.persistent))
         .bind(now.0);
-    let id: Option<i64> = scalar(lease.optional(statement).await?)?;
+    let id: Option<i64> = scalar(pooled.optional(statement).await?)?;
     let id = id.ok_or(Error::Conflict("the room already exists"))?;
     let sql = "INSERT INTO archive_owner (owner) VALUES ($1)";
-    lease.execute(sqlx::query(sql).bind(id)).await?;
+    pooled.execute(sqlx::query(sql).bind(id)).await?;
     let sql = "DELETE FROM room_gone WHERE service = $1 AND name = $2";
     let statement = sqlx::query(sql).bind(service).bind(name);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     // The owner of a reserved name is stored in `meta`, because `room_gone` has no column for it.
     let statement = sqlx::query("DELETE FROM meta WHERE key = $1");
-    lease
+    pooled
         .execute(statement.bind(RoomGone::owner_key(service, name)))
         .await?;
     let sql = "INSERT INTO room_affiliation (room, jid, affiliation) VALUES ($1, $2, 'owner')";
     let statement = sqlx::query(sql).bind(id).bind(owner);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     Ok(AccountId(id))
 }
 
 /// Changes a room's affiliations and settings. All affiliations share one statement, because the room waits for the result.
 async fn change(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     room: i64,
     settings: Option<&RoomSettings>,
     affiliations: &[RoomAffiliation],
@@ -199,27 +199,31 @@ async fn change(
         .bind(numbers(|new| {
             Some(new.subscription.unwrap_or_default().after.0)
         }));
-    lease.optional(statement).await?.ok_or(NO_ROOM)?;
+    pooled.optional(statement).await?.ok_or(NO_ROOM)?;
     match settings {
-        Some(new) => store_settings(lease, room, new).await,
+        Some(new) => store_settings(pooled, room, new).await,
         None => Ok(()),
     }
 }
 
 /// Ends a transaction. If the change has succeeded, its events for webhooks are committed with it.
 async fn end<T: Send>(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     result: Result<T, Error>,
     events: &[HookEvent],
 ) -> Result<T, Error> {
     let result = match result {
-        Ok(value) => hooks::insert(lease, events).await.map(|()| value),
+        Ok(value) => hooks::insert(pooled, events).await.map(|()| value),
         failed => failed,
     };
-    lease.end(result).await
+    pooled.end(result).await
 }
 
-async fn store_settings(lease: &mut Lease, room: i64, new: &RoomSettings) -> Result<(), Error> {
+async fn store_settings(
+    pooled: &mut PooledConnection,
+    room: i64,
+    new: &RoomSettings,
+) -> Result<(), Error> {
     let sql =
         "UPDATE room SET config = $2, subject = $3, public = $4, persistent = $5 WHERE id = $1";
     let statement = sqlx::query(sql)
@@ -228,35 +232,39 @@ async fn store_settings(lease: &mut Lease, room: i64, new: &RoomSettings) -> Res
         .bind(&new.subject[..])
         .bind(i16::from(new.public))
         .bind(i16::from(new.persistent));
-    lease.execute(statement).await.map(drop)
+    pooled.execute(statement).await.map(drop)
 }
 
 async fn set_vcard(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     room: i64,
     vcard: Option<&str>,
     settings: &RoomSettings,
 ) -> Result<(), Error> {
     let sql = "UPDATE room SET vcard = $2 WHERE id = $1 RETURNING id";
     let statement = sqlx::query(sql).bind(room).bind(vcard);
-    lease.optional(statement).await?.ok_or(NO_ROOM)?;
-    store_settings(lease, room, settings).await
+    pooled.optional(statement).await?.ok_or(NO_ROOM)?;
+    store_settings(pooled, room, settings).await
 }
 
-async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Result<bool, Error> {
+async fn destroy(
+    pooled: &mut PooledConnection,
+    room: i64,
+    gone: Option<&RoomGone>,
+) -> Result<bool, Error> {
     let sql = "DELETE FROM room WHERE id = $1 RETURNING service, name";
-    let Some(names) = lease.optional(sqlx::query(sql).bind(room)).await? else {
+    let Some(names) = pooled.optional(sqlx::query(sql).bind(room)).await? else {
         return Ok(false);
     };
     let (service, name): (String, String) = (get(&names, 0)?, get(&names, 1)?);
     // Record the room with its host, so that erasing the host later also finds the room's rows in archive databases.
     let host = service.split_once('.').map_or("", |(_, host)| host);
-    record_removal(lease, AccountId(room), None, host).await?;
+    record_removal(pooled, AccountId(room), None, host).await?;
     for sql in [
         "DELETE FROM archive_owner WHERE owner = $1",
         "INSERT INTO removed_account (id) VALUES ($1)",
     ] {
-        lease.execute(sqlx::query(sql).bind(room)).await?;
+        pooled.execute(sqlx::query(sql).bind(room)).await?;
     }
     if let Some(gone) = gone {
         let sql = "INSERT INTO room_gone (service, name, until, address, reason) VALUES ($1, $2, $3, $4, $5)
@@ -265,7 +273,7 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
         if let Some(owner) = gone.owner_value() {
             let sql = "INSERT INTO meta (key, value) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
             let key = RoomGone::owner_key(&service, &name);
-            lease
+            pooled
                 .execute(sqlx::query(sql).bind(key).bind(owner))
                 .await?;
         }
@@ -275,7 +283,7 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
             .bind(gone.until.0)
             .bind(&gone.address)
             .bind(&gone.reason);
-        lease.execute(statement).await?;
+        pooled.execute(statement).await?;
     }
     Ok(true)
 }
@@ -356,9 +364,9 @@ impl Rooms for Postgres {
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         check_key("the name of a room", &[service, name])?;
-        let mut lease = self.begin().await?;
-        let result = create(&mut lease, service, name, settings, owner, rooms_max, now).await;
-        end(&mut lease, result, events).await
+        let mut pooled = self.begin().await?;
+        let result = create(&mut pooled, service, name, settings, owner, rooms_max, now).await;
+        end(&mut pooled, result, events).await
     }
 
     async fn room_create_with(
@@ -372,14 +380,15 @@ impl Rooms for Postgres {
         events: &[HookEvent],
     ) -> Result<AccountId, Error> {
         check_key("the name of a room", &[service, name])?;
-        let mut lease = self.begin().await?;
-        let result = match create(&mut lease, service, name, settings, owner, u32::MAX, now).await {
-            Ok(id) => change(&mut lease, id.0, None, affiliations)
+        let mut pooled = self.begin().await?;
+        let result = match create(&mut pooled, service, name, settings, owner, u32::MAX, now).await
+        {
+            Ok(id) => change(&mut pooled, id.0, None, affiliations)
                 .await
                 .map(|()| id),
             failed => failed,
         };
-        end(&mut lease, result, events).await
+        end(&mut pooled, result, events).await
     }
 
     async fn room_change(
@@ -389,9 +398,9 @@ impl Rooms for Postgres {
         affiliations: &[RoomAffiliation],
         events: &[HookEvent],
     ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = change(&mut lease, room.0, settings, affiliations).await;
-        end(&mut lease, result, events).await
+        let mut pooled = self.begin().await?;
+        let result = change(&mut pooled, room.0, settings, affiliations).await;
+        end(&mut pooled, result, events).await
     }
 
     async fn room_vcard(&self, room: AccountId) -> Result<Option<String>, Error> {
@@ -407,9 +416,9 @@ impl Rooms for Postgres {
         vcard: Option<&str>,
         settings: &RoomSettings,
     ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = set_vcard(&mut lease, room.0, vcard, settings).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = set_vcard(&mut pooled, room.0, vcard, settings).await;
+        pooled.end(result).await
     }
 
     async fn room_destroy(
@@ -418,10 +427,10 @@ impl Rooms for Postgres {
         gone: Option<&RoomGone>,
         events: &[HookEvent],
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = destroy(&mut lease, room.0, gone).await;
-        let removed = hooks::end_with(&mut lease, result, events).await?;
-        drop(lease);
+        let mut pooled = self.begin().await?;
+        let result = destroy(&mut pooled, room.0, gone).await;
+        let removed = hooks::end_with(&mut pooled, result, events).await?;
+        drop(pooled);
         if removed {
             // Without its cached position, the archive writer notices the removal, and adds no more rows.
             self.writer.forget(room).await?;

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{NOW_US, Postgres, flag, get, scalar};
 use crate::codec::{decode_strings, decode_subscription, encode_strings, encode_subscription};
 use crate::roster::{REMOVALS_MAX, changes_after, check_expectation, decode_shared, encode_shared};
@@ -37,11 +37,11 @@ fn item(row: &PgRow) -> Result<RosterItem, Error> {
 }
 
 async fn find(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     jid: &str,
 ) -> Result<Option<RosterItem>, Error> {
-    let row = lease
+    let row = pooled
         .optional(
             sqlx::query(items!("account = $1 AND jid = $2"))
                 .bind(account.0)
@@ -52,20 +52,21 @@ async fn find(
 }
 
 /// The roster's version, and its floor.
-async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), Error> {
+async fn versions(pooled: &mut PooledConnection, account: AccountId) -> Result<(i64, i64), Error> {
     let sql = "SELECT roster_version, roster_floor FROM account WHERE id = $1";
-    let row = lease.optional(sqlx::query(sql).bind(account.0)).await?;
+    let row = pooled.optional(sqlx::query(sql).bind(account.0)).await?;
     row.map_or(Ok((0, 0)), |row| Ok((get(&row, 0)?, get(&row, 1)?)))
 }
 
 /// Advances the roster version and returns it. This also locks the account's row, which serialises changes to the roster.
 /// Versions follow the time, so that none is reused after a restore, or by a new account of the same name.
-async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Error> {
+async fn next_version(pooled: &mut PooledConnection, account: AccountId) -> Result<i64, Error> {
     let sql = format!(
         "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) WHERE id = $1 RETURNING roster_version"
     );
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(account.0);
-    scalar(lease.optional(statement).await?)?.ok_or(Error::Conflict("the account no longer exists"))
+    scalar(pooled.optional(statement).await?)?
+        .ok_or(Error::Conflict("the account no longer exists"))
 }
 
 #[async_trait]
@@ -98,10 +99,10 @@ impl Roster for Postgres {
         account: AccountId,
         since: i64,
     ) -> Result<Option<Vec<RosterChange>>, Error> {
-        let mut lease = self.login.acquire().await?;
-        lease.begin_snapshot().await?;
-        let result = changes(&mut lease, account, since).await;
-        lease.end(result).await
+        let mut pooled = self.login.acquire().await?;
+        pooled.begin_snapshot().await?;
+        let result = changes(&mut pooled, account, since).await;
+        pooled.end(result).await
     }
 
     async fn roster_put(
@@ -111,15 +112,15 @@ impl Roster for Postgres {
         expect: Expect,
         items_max: u32,
     ) -> Result<i64, Error> {
-        let mut lease = self.begin().await?;
-        let result = put(&mut lease, account, item, expect, items_max).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = put(&mut pooled, account, item, expect, items_max).await;
+        pooled.end(result).await
     }
 
     async fn roster_remove(&self, account: AccountId, jid: &str) -> Result<Option<i64>, Error> {
-        let mut lease = self.begin().await?;
-        let result = remove(&mut lease, account, jid).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = remove(&mut pooled, account, jid).await;
+        pooled.end(result).await
     }
 
     async fn roster_write(
@@ -129,9 +130,9 @@ impl Roster for Postgres {
         put: &[RosterItem],
         remove: &[String],
     ) -> Result<i64, Error> {
-        let mut lease = self.begin().await?;
-        let result = write_all(&mut lease, account, version, put, remove).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = write_all(&mut pooled, account, version, put, remove).await;
+        pooled.end(result).await
     }
 
     async fn pending_put(
@@ -140,9 +141,9 @@ impl Roster for Postgres {
         request: &PendingRequest,
         pending_max: u32,
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = put_pending(&mut lease, account, request, pending_max).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = put_pending(&mut pooled, account, request, pending_max).await;
+        pooled.end(result).await
     }
 
     async fn pending_list(&self, account: AccountId) -> Result<Vec<PendingRequest>, Error> {
@@ -177,22 +178,22 @@ impl Roster for Postgres {
 }
 
 async fn changes(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     since: i64,
 ) -> Result<Option<Vec<RosterChange>>, Error> {
-    let (version, floor) = versions(lease, account).await?;
+    let (version, floor) = versions(pooled, account).await?;
     if since < floor || since > version {
         return Ok(None);
     }
     // The change at `since` itself is read too, so that `changes_after` can check that this roster really had that version.
     let sql = items!("account = $1 AND version >= $2");
-    let rows = lease
+    let rows = pooled
         .all(sqlx::query(sql).bind(account.0).bind(since))
         .await?;
     let set = rows.iter().map(item).collect::<Result<_, _>>()?;
     let sql = "SELECT jid, version FROM roster_removed WHERE account = $1 AND version >= $2";
-    let rows = lease
+    let rows = pooled
         .all(sqlx::query(sql).bind(account.0).bind(since))
         .await?;
     let removed = rows
@@ -203,18 +204,18 @@ async fn changes(
 }
 
 async fn put(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     item: &RosterItem,
     expect: Expect,
     items_max: u32,
 ) -> Result<i64, Error> {
-    let version = next_version(lease, account).await?;
-    let current = find(lease, account, &item.jid).await?;
+    let version = next_version(pooled, account).await?;
+    let current = find(pooled, account, &item.jid).await?;
     check_expectation(expect, current.as_ref())?;
     if current.is_none() {
         let sql = "SELECT count(*) FROM roster WHERE account = $1";
-        let count: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(account.0)).await?)?;
+        let count: Option<i64> = scalar(pooled.optional(sqlx::query(sql).bind(account.0)).await?)?;
         if count.unwrap_or(0) >= i64::from(items_max) {
             return Err(Error::Conflict("the roster is full"));
         }
@@ -235,40 +236,44 @@ async fn put(
         .bind(i16::from(item.hidden))
         .bind(version)
         .bind(encode_shared(item));
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     let sql = "DELETE FROM roster_removed WHERE account = $1 AND jid = $2";
-    lease
+    pooled
         .execute(sqlx::query(sql).bind(account.0).bind(&item.jid))
         .await?;
     Ok(version)
 }
 
-async fn remove(lease: &mut Lease, account: AccountId, jid: &str) -> Result<Option<i64>, Error> {
+async fn remove(
+    pooled: &mut PooledConnection,
+    account: AccountId,
+    jid: &str,
+) -> Result<Option<i64>, Error> {
     // Lock the account's row first, as `put` does, to avoid a deadlock.
     let lock = "SELECT 1 FROM account WHERE id = $1 FOR UPDATE";
-    lease.execute(sqlx::query(lock).bind(account.0)).await?;
+    pooled.execute(sqlx::query(lock).bind(account.0)).await?;
     let sql = "DELETE FROM roster WHERE account = $1 AND jid = $2";
-    if lease
+    if pooled
         .execute(sqlx::query(sql).bind(account.0).bind(jid))
         .await?
         == 0
     {
         return Ok(None);
     }
-    let version = next_version(lease, account).await?;
+    let version = next_version(pooled, account).await?;
     let sql = "INSERT INTO roster_removed (account, jid, version) VALUES ($1, $2, $3)
                ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
-    lease
+    pooled
         .execute(sqlx::query(sql).bind(account.0).bind(jid).bind(version))
         .await?;
-    forget_removals(lease, account).await?;
+    forget_removals(pooled, account).await?;
     Ok(Some(version))
 }
 
 /// Applies many changes if the roster still has the version `version`. They get consecutive versions, those of `put` before those
 /// of `remove`. Returns the first.
 async fn write_all(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     version: i64,
     put: &[RosterItem],
@@ -283,7 +288,7 @@ async fn write_all(
         .bind(account.0)
         .bind(version)
         .bind(extra_versions);
-    let first_version: Option<i64> = scalar(lease.optional(statement).await?)?;
+    let first_version: Option<i64> = scalar(pooled.optional(statement).await?)?;
     let first_version = first_version.ok_or(Error::Conflict("the roster has changed"))?;
     let flags = |flag: fn(&RosterItem) -> bool| {
         Vec::from_iter(put.iter().map(|item| i16::from(flag(item))))
@@ -311,7 +316,7 @@ async fn write_all(
         .bind(flags(|item| item.approved))
         .bind(flags(|item| item.hidden))
         .bind(Vec::from_iter(put.iter().map(encode_shared)));
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     if !remove.is_empty() {
         let sql = "WITH gone AS (DELETE FROM roster WHERE account = $1 AND jid = ANY($3))
                    INSERT INTO roster_removed (account, jid, version)
@@ -320,16 +325,16 @@ async fn write_all(
         let statement = sqlx::query(sql)
             .bind(account.0)
             .bind(first_version + put.len() as i64);
-        lease.execute(statement.bind(remove)).await?;
-        forget_removals(lease, account).await?;
+        pooled.execute(statement.bind(remove)).await?;
+        forget_removals(pooled, account).await?;
     }
     Ok(first_version)
 }
 
 /// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.
-async fn forget_removals(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
+async fn forget_removals(pooled: &mut PooledConnection, account: AccountId) -> Result<(), Error> {
     let sql = "SELECT version FROM roster_removed WHERE account = $1 ORDER BY version DESC LIMIT 1 OFFSET $2";
-    let row = lease
+    let row = pooled
         .optional(
             sqlx::query(sql)
                 .bind(account.0)
@@ -341,7 +346,7 @@ async fn forget_removals(lease: &mut Lease, account: AccountId) -> Result<(), Er
             "DELETE FROM roster_removed WHERE account = $1 AND version <= $2",
             "UPDATE account SET roster_floor = $2 WHERE id = $1",
         ] {
-            lease
+            pooled
                 .execute(sqlx::query(sql).bind(account.0).bind(version))
                 .await?;
         }
@@ -350,18 +355,18 @@ async fn forget_removals(lease: &mut Lease, account: AccountId) -> Result<(), Er
 }
 
 async fn put_pending(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     account: AccountId,
     request: &PendingRequest,
     pending_max: u32,
 ) -> Result<bool, Error> {
     let lock = "SELECT 1 FROM account WHERE id = $1 FOR UPDATE";
-    if lease.execute(sqlx::query(lock).bind(account.0)).await? == 0 {
+    if pooled.execute(sqlx::query(lock).bind(account.0)).await? == 0 {
         return Ok(false);
     }
     let sql = "SELECT count(*) FROM pending_request WHERE account = $1 AND sender <> $2";
     let others: Option<i64> = scalar(
-        lease
+        pooled
             .optional(sqlx::query(sql).bind(account.0).bind(&request.from))
             .await?,
     )?;
@@ -375,5 +380,5 @@ async fn put_pending(
         .bind(&request.from)
         .bind(&request.stanza[..])
         .bind(request.at.0);
-    Ok(lease.execute(statement).await? > 0)
+    Ok(pooled.execute(statement).await? > 0)
 }

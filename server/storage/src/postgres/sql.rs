@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, Column, Row as _, TypeInfo};
 use tokio::time::Instant;
 
 use super::maintenance::CONSOLE_DEADLINE;
-use super::pool::{self, Lease};
+use super::pool::{self, PooledConnection};
 use super::{Postgres, get, hooks};
 use crate::Error;
 use crate::sql::{Dialect, Row, Rows, Sql, Statement, Transaction, Value, Workload};
@@ -50,13 +50,13 @@ fn decode(found: Vec<PgRow>) -> Result<Rows, Error> {
 }
 
 /// Runs the statements of a transaction that has begun, and writes its events.
-async fn run(lease: &mut Lease, transaction: Transaction) -> Result<u64, Error> {
+async fn run(pooled: &mut PooledConnection, transaction: Transaction) -> Result<u64, Error> {
     let mut changed = 0;
     for statement in transaction.statements {
-        changed += lease.execute(bind(statement)).await?;
+        changed += pooled.execute(bind(statement)).await?;
     }
     if changed > 0 {
-        hooks::insert(lease, &transaction.events).await?;
+        hooks::insert(pooled, &transaction.events).await?;
     }
     Ok(changed)
 }
@@ -73,14 +73,14 @@ impl Sql for Postgres {
             Workload::Short => self.all(query).await?,
             Workload::Slow => self.archive.acquire().await?.all(query).await?,
             Workload::Maintenance => {
-                let mut lease = self.begin_upkeep().await?;
-                let result = lease.all(query).await;
-                lease.end(result).await?
+                let mut pooled = self.begin_upkeep().await?;
+                let result = pooled.all(query).await;
+                pooled.end(result).await?
             }
             Workload::FullScan => {
                 let deadline = Instant::now() + CONSOLE_DEADLINE;
-                let mut lease = self.console.acquire_until(deadline).await?;
-                lease.all(query).await?
+                let mut pooled = self.console.acquire_until(deadline).await?;
+                pooled.all(query).await?
             }
         };
         decode(found)
@@ -88,8 +88,8 @@ impl Sql for Postgres {
 
     async fn execute(&self, statement: Statement) -> Result<u64, Error> {
         self.check_not_taken_over()?;
-        let mut lease = self.login.acquire().await?;
-        lease.write_counted(bind(statement)).await
+        let mut pooled = self.login.acquire().await?;
+        pooled.write_counted(bind(statement)).await
     }
 
     async fn execute_returning(&self, statement: Statement) -> Result<Rows, Error> {
@@ -97,12 +97,12 @@ impl Sql for Postgres {
     }
 
     async fn transact(&self, transaction: Transaction) -> Result<u64, Error> {
-        let mut lease = if transaction.is_maintenance {
+        let mut pooled = if transaction.is_maintenance {
             self.begin_upkeep().await?
         } else {
             self.begin().await?
         };
-        let result = run(&mut lease, transaction).await;
-        lease.end(result).await
+        let result = run(&mut pooled, transaction).await;
+        pooled.end(result).await
     }
 }

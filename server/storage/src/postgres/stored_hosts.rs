@@ -3,11 +3,11 @@
 use async_trait::async_trait;
 
 use super::Postgres;
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use crate::{Error, HOSTS_VERSION_KEY, StoredHostState, StoredHosts};
 
 async fn put(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     name: &str,
     row: Option<(StoredHostState, &str)>,
     (old, new): (&[u8], &[u8]),
@@ -15,7 +15,7 @@ async fn put(
     let sql = "INSERT INTO meta (key, value) VALUES ($1, $2)
                ON CONFLICT (key) DO UPDATE SET value = excluded.value WHERE meta.value = $3";
     let statement = sqlx::query(sql).bind(HOSTS_VERSION_KEY).bind(new).bind(old);
-    if lease.execute(statement).await? == 0 {
+    if pooled.execute(statement).await? == 0 {
         return Ok(false);
     }
     let statement = match row {
@@ -26,7 +26,7 @@ async fn put(
         }
         None => sqlx::query("DELETE FROM stored_host WHERE name = $1").bind(name),
     };
-    lease.execute(statement).await.map(|_| true)
+    pooled.execute(statement).await.map(|_| true)
 }
 
 #[async_trait]
@@ -37,8 +37,8 @@ impl StoredHosts for Postgres {
         row: Option<(StoredHostState, &str)>,
         versions: (&[u8], &[u8]),
     ) -> Result<bool, Error> {
-        let mut lease = self.begin().await?;
-        let result = put(&mut lease, name, row, versions).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = put(&mut pooled, name, row, versions).await;
+        pooled.end(result).await
     }
 }

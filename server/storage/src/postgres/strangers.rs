@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::{Postgres, get};
 use crate::strangers::{COUNTS, Counts, PUT, SET_LIMITED_AT, Write};
 use crate::tables::check_key;
@@ -52,20 +52,23 @@ fn decide(
 }
 
 /// Decides on an attempt and counts it, under a lock per host, so that members cannot exceed the shared limit together.
-async fn count(lease: &mut Lease, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
+async fn count(
+    pooled: &mut PooledConnection,
+    attempt: &StrangerAttempt,
+) -> Result<StrangerVerdict, Error> {
     let lock = sqlx::query("SELECT pg_advisory_xact_lock(hashtextextended($1, 23))");
-    lease.execute(lock.bind(&attempt.host)).await?;
-    let row = lease.optional(counts(attempt)).await?;
+    pooled.execute(lock.bind(&attempt.host)).await?;
+    let row = pooled.optional(counts(attempt)).await?;
     let (answer, write) = decide(attempt, row.as_ref())?;
     let now = attempt.now.0;
     match write {
         Write::Nothing => {}
         Write::Put { state, messages } => {
             let put = bind_parties(PUT, attempt).bind(&attempt.host).bind(now);
-            lease.execute(put.bind(state).bind(messages)).await?;
+            pooled.execute(put.bind(state).bind(messages)).await?;
         }
         Write::AddMessage => {
-            if lease.execute(another_message(attempt)).await? == 0 {
+            if pooled.execute(another_message(attempt)).await? == 0 {
                 return Ok(StrangerVerdict::TooManyMessages);
             }
         }
@@ -73,7 +76,7 @@ async fn count(lease: &mut Lease, attempt: &StrangerAttempt) -> Result<StrangerV
             let mark = sqlx::query(SET_LIMITED_AT)
                 .bind(attempt.account.0)
                 .bind(now);
-            lease.execute(mark).await?;
+            pooled.execute(mark).await?;
         }
     }
     Ok(answer)
@@ -90,8 +93,8 @@ impl Strangers for Postgres {
         if let (answer, Write::Nothing) = decide(attempt, row.as_ref())? {
             return Ok(answer);
         }
-        let mut lease = self.begin().await?;
-        let result = count(&mut lease, attempt).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = count(&mut pooled, attempt).await;
+        pooled.end(result).await
     }
 }

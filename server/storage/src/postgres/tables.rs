@@ -1,14 +1,14 @@
 //! Reads, writes and counts the rows of whole PostgreSQL tables, for copies and backups.
 //!
 //! On PostgreSQL, `archive` and `message` are partitioned by an additional column `month` (year * 12 + month, from 0), which is
-//! computed on writing. `NO_MONTH` is the partition for rows of no calendar month. A `Lease` is a pooled connection.
+//! computed on writing. `NO_MONTH` is the partition for rows of no calendar month.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
 use super::archive_databases::snapshot::MovedRows;
 use super::partitions::{self, NO_MONTH};
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::statement::month_of;
 use super::{get, ids, scalar};
 use crate::tables::{
@@ -37,12 +37,15 @@ fn copied_month(row: &[Cell]) -> i32 {
 }
 
 /// Creates the partitions for copied rows of `archive`.
-pub(crate) async fn prepare_months(lease: &mut Lease, rows: &[Vec<Cell>]) -> Result<(), Error> {
+pub(crate) async fn prepare_months(
+    pooled: &mut PooledConnection,
+    rows: &[Vec<Cell>],
+) -> Result<(), Error> {
     let mut months: Vec<i32> = rows.iter().map(|row| copied_month(row)).collect();
     months.retain(|month| *month != NO_MONTH);
     months.sort_unstable();
     months.dedup();
-    partitions::create(lease, &months).await
+    partitions::create(pooled, &months).await
 }
 
 pub(super) fn cells(row: &PgRow, table: &Table, count: usize) -> Result<Vec<Cell>, Error> {
@@ -84,13 +87,13 @@ fn selected(table: &Table, count: usize) -> String {
 
 /// The next rows in key order after the key `after`. Empty at the end of the table, or if an older schema lacks the table.
 pub(crate) async fn batch(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     table: &Table,
     after: Option<&[Cell]>,
 ) -> Result<Vec<Vec<Cell>>, Error> {
     let existing = "SELECT attname::text FROM pg_attribute
                  WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped";
-    let existing = lease.all(sqlx::query(existing).bind(table.name)).await?;
+    let existing = pooled.all(sqlx::query(existing).bind(table.name)).await?;
     let existing: Vec<String> = existing
         .iter()
         .map(|row| get(row, 0))
@@ -127,7 +130,7 @@ pub(crate) async fn batch(
         select_list(table, &existing, "bytea"),
         table.name
     );
-    let rows = lease
+    let rows = pooled
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
     rows.iter()
@@ -136,7 +139,11 @@ pub(crate) async fn batch(
 }
 
 /// Whether the table has a row with the same primary key.
-pub(crate) async fn has(lease: &mut Lease, table: &Table, row: &[Cell]) -> Result<bool, Error> {
+pub(crate) async fn has(
+    pooled: &mut PooledConnection,
+    table: &Table,
+    row: &[Cell],
+) -> Result<bool, Error> {
     let mut arguments = PgArguments::default();
     let mut placeholders = Vec::new();
     for cell in &row[..table.key] {
@@ -153,12 +160,15 @@ pub(crate) async fn has(lease: &mut Lease, table: &Table, row: &[Cell]) -> Resul
         key_names(table),
         placeholders.join(", ")
     );
-    let row = lease.optional(sqlx::query_with(AssertSqlSafe(sql), arguments));
+    let row = pooled.optional(sqlx::query_with(AssertSqlSafe(sql), arguments));
     Ok(scalar(row.await?)?.unwrap_or(false))
 }
 
 /// The greatest primary key in the table.
-pub(crate) async fn last_key(lease: &mut Lease, table: &Table) -> Result<Option<Vec<Cell>>, Error> {
+pub(crate) async fn last_key(
+    pooled: &mut PooledConnection,
+    table: &Table,
+) -> Result<Option<Vec<Cell>>, Error> {
     let order = key_names(table)
         .split(", ")
         .map(|name| format!("{name} DESC"))
@@ -169,7 +179,7 @@ pub(crate) async fn last_key(lease: &mut Lease, table: &Table) -> Result<Option<
         selected(table, table.key),
         table.name
     );
-    let row = lease.optional(sqlx::query(AssertSqlSafe(sql))).await?;
+    let row = pooled.optional(sqlx::query(AssertSqlSafe(sql))).await?;
     row.map(|row| cells(&row, table, table.key)).transpose()
 }
 
@@ -221,7 +231,7 @@ fn arrays(table: &Table, rows: &[Vec<Cell>]) -> Result<PgArguments, Error> {
 
 /// Writes rows in one transaction.
 pub(crate) async fn write(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     table: &Table,
     rows: &[Vec<Cell>],
 ) -> Result<(), Error> {
@@ -231,12 +241,12 @@ pub(crate) async fn write(
     } else {
         ""
     };
-    insert(lease, table, rows, conflict).await.map(drop)
+    insert(pooled, table, rows, conflict).await.map(drop)
 }
 
 /// Inserts rows with the given `ON CONFLICT` clause, and returns how many were written.
 pub(super) async fn insert(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     table: &Table,
     rows: &[Vec<Cell>],
     conflict: &str,
@@ -255,18 +265,18 @@ pub(super) async fn insert(
         table.name,
         placeholders.join(", ")
     );
-    lease
+    pooled
         .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await
 }
 
 /// For each table in [`SEQUENCES`], an upper bound of the ids that were ever issued.
-pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
+pub(crate) async fn sequences(pooled: &mut PooledConnection) -> Result<Vec<i64>, Error> {
     let mut greatest = Vec::new();
     for table in SEQUENCES {
         // An older schema may lack the table.
         let existing = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table);
-        if scalar::<bool>(lease.optional(existing).await?)? != Some(true) {
+        if scalar::<bool>(pooled.optional(existing).await?)? != Some(true) {
             greatest.push(0);
             continue;
         }
@@ -277,13 +287,17 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
             "SELECT CASE WHEN is_called THEN greatest(last_value, {newest}, (SELECT max(id) FROM {table})) ELSE 0 END
              FROM {table}_id_seq"
         );
-        greatest.push(scalar(lease.optional(sqlx::query(AssertSqlSafe(sql))).await?)?.unwrap_or(0));
+        greatest
+            .push(scalar(pooled.optional(sqlx::query(AssertSqlSafe(sql))).await?)?.unwrap_or(0));
     }
     Ok(greatest)
 }
 
 /// Advances the id sequences past `greatest`, and past the ids of the stored messages and hook events.
-pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result<(), Error> {
+pub(crate) async fn set_sequences(
+    pooled: &mut PooledConnection,
+    greatest: &[i64],
+) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
         // A sequence is never lowered, because that of rooms starts high to stay clear of account ids. The third argument marks
         // the new value as used, so that the next one is higher. It is false only for an unused sequence that starts above
@@ -292,26 +306,26 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
             "SELECT setval('{table}_id_seq', greatest(last_value, $1), is_called OR $1 >= last_value) FROM {table}_id_seq"
         );
         let statement = sqlx::query(AssertSqlSafe(sql)).bind(*greatest);
-        lease.optional(statement).await?;
+        pooled.optional(statement).await?;
     }
     let sql = "SELECT setval('hook_event_id_seq', greatest((SELECT max(id) FROM hook_event), last_value)) FROM hook_event_id_seq";
-    lease.optional(sqlx::query(sql)).await?;
+    pooled.optional(sqlx::query(sql)).await?;
     // This sequence numbers blocks of `BLOCK_MESSAGES` message ids, so it must pass the block of the highest stored id.
     let sql = "SELECT setval('message_block', greatest((SELECT coalesce(max(id), 0) / $1 + 1 FROM message),
                (SELECT last_value FROM message_block)))";
-    lease
+    pooled
         .optional(sqlx::query(sql).bind(super::writer::BLOCK_MESSAGES))
         .await
         .map(drop)
 }
 
-pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
+pub(crate) async fn row_total(pooled: &mut PooledConnection) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
         let existing = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table.name);
-        if scalar::<bool>(lease.optional(existing).await?)? == Some(true) {
+        if scalar::<bool>(pooled.optional(existing).await?)? == Some(true) {
             let sql = format!("SELECT count(*) FROM {}", table.name);
-            let row = lease.optional(sqlx::query(AssertSqlSafe(sql))).await?;
+            let row = pooled.optional(sqlx::query(AssertSqlSafe(sql))).await?;
             total += scalar::<i64>(row)?.unwrap_or(0).unsigned_abs();
         }
     }
@@ -320,7 +334,7 @@ pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
 
 /// The row count and checksum of each table. They include the rows that have `moved` to archive databases.
 pub(crate) async fn counts(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     moved: &mut MovedRows,
     progress: Progress<'_>,
 ) -> Result<Vec<TableCount>, Error> {
@@ -329,7 +343,7 @@ pub(crate) async fn counts(
         let (mut rows, mut checksum) = (0, 0_u64);
         let mut last: Option<Vec<Cell>> = None;
         loop {
-            let batch = moved.batch(lease, table, last.as_deref()).await?;
+            let batch = moved.batch(pooled, table, last.as_deref()).await?;
             if batch.is_empty() {
                 break;
             }

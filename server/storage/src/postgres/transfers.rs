@@ -2,32 +2,32 @@
 
 use async_trait::async_trait;
 
-use super::pool::Lease;
+use super::pool::PooledConnection;
 use super::{Postgres, get, hooks};
 use crate::transfers::{ADD_USAGE, READ_RECORD, READ_USAGE, Stored, WRITE_RECORD};
 use crate::{Allowance, Error, HookEvent, Reservation, Transfer, Transfers};
 
 async fn store(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     new: &Transfer,
     reservation: Reservation,
     events: &[HookEvent],
 ) -> Result<Allowance, Error> {
     // One global lock is enough, because all transfers update the server's counter anyway.
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('transfer_usage', 2))";
-    lease.execute(sqlx::query(lock)).await?;
+    pooled.execute(sqlx::query(lock)).await?;
     let mut stored = Stored {
         record: None,
         usage: Vec::new(),
     };
-    if let Some(row) = lease
+    if let Some(row) = pooled
         .optional(sqlx::query(READ_RECORD).bind(&new.id))
         .await?
     {
         stored.record = Some((get(&row, 0)?, get(&row, 1)?));
     }
     let statement = sqlx::query(READ_USAGE).bind(new.month).bind(&new.account);
-    for row in lease.all(statement.bind(&new.host)).await? {
+    for row in pooled.all(statement.bind(&new.host)).await? {
         let counter = (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?);
         stored.usage.push(counter);
     }
@@ -46,15 +46,15 @@ async fn store(
         .bind(new.bytes as i64)
         .bind(&new.outcome)
         .bind(charge.total);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     for (name, host) in new.counters() {
         let statement = sqlx::query(ADD_USAGE).bind(new.month).bind(name).bind(host);
         let statement = statement
             .bind(charge.added_bytes)
             .bind(charge.added_transfers);
-        lease.execute(statement).await?;
+        pooled.execute(statement).await?;
     }
-    hooks::insert(lease, events).await?;
+    hooks::insert(pooled, events).await?;
     Ok(Allowance::UpTo(charge.total as u64))
 }
 
@@ -66,8 +66,8 @@ impl Transfers for Postgres {
         reservation: Reservation,
         events: &[HookEvent],
     ) -> Result<Allowance, Error> {
-        let mut lease = self.begin().await?;
-        let result = store(&mut lease, transfer, reservation, events).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = store(&mut pooled, transfer, reservation, events).await;
+        pooled.end(result).await
     }
 }

@@ -7,7 +7,7 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::pool::{Lease, Statement};
+use super::pool::{PooledConnection, Statement};
 use super::{Postgres, get, scalar};
 use crate::codec::decode_purpose;
 use crate::uploads::{DAY, STEP_ROWS, check_account_quota};
@@ -31,11 +31,11 @@ fn upload(row: &PgRow) -> Result<Upload, Error> {
     })
 }
 
-/// Locks the account, so that each upload counts the previous ones. Returns false if the account does not exist. A `Lease` is a
+/// Locks the account, so that each upload counts the previous ones. Returns false if the account does not exist. A `PooledConnection` is a
 /// connection borrowed from the pool, here with an open transaction.
-async fn lock(lease: &mut Lease, account: i64) -> Result<bool, Error> {
+async fn lock(pooled: &mut PooledConnection, account: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
-    let found = lease.optional(sqlx::query(sql).bind(account)).await?;
+    let found = pooled.optional(sqlx::query(sql).bind(account)).await?;
     Ok(found.is_some())
 }
 
@@ -48,11 +48,15 @@ fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
 }
 
 /// Checks the host's quota. Its row in `host_size` only serves as a lock, so that concurrent uploads cannot exceed the quota.
-async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Result<(), Error> {
+async fn check_host_quota(
+    pooled: &mut PooledConnection,
+    upload: &Upload,
+    max: u64,
+) -> Result<(), Error> {
     let sql = "SELECT 1 FROM host_size WHERE host = $1 FOR UPDATE";
-    lease.optional(sqlx::query(sql).bind(&upload.host)).await?;
+    pooled.optional(sqlx::query(sql).bind(&upload.host)).await?;
     let used = scalar::<i64>(
-        lease
+        pooled
             .optional(host_bytes(&upload.host, upload.made_at))
             .await?,
     )?;
@@ -64,12 +68,12 @@ async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Resul
 }
 
 async fn reserve(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     upload: &Upload,
     limits: UploadLimits,
 ) -> Result<Reserved, Error> {
     let account = upload.account.0;
-    if !lock(lease, account).await? {
+    if !lock(pooled, account).await? {
         return Err(Error::Conflict("the account no longer exists"));
     }
     // The daily limit is reached if the last 24 hours have `per_day` uploads. The oldest of those decides when to retry.
@@ -79,7 +83,7 @@ async fn reserve(
         .bind(account)
         .bind(upload.made_at.0 - DAY)
         .bind(i64::from(limits.per_day.saturating_sub(1)));
-    if let Some(first) = scalar::<i64>(lease.optional(statement).await?)? {
+    if let Some(first) = scalar::<i64>(pooled.optional(statement).await?)? {
         return Ok(Reserved::NotBefore(Timestamp(first + DAY)));
     }
     // The bytes that cannot be evicted now (slots awaiting their file, profile and permanent files), and those that never can.
@@ -90,11 +94,11 @@ async fn reserve(
         .bind(account)
         .bind(upload.made_at.0)
         .bind(upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS).0);
-    if let Some(usage) = lease.optional(statement).await? {
+    if let Some(usage) = pooled.optional(statement).await? {
         check_account_quota(upload, limits, get(&usage, 0)?, get(&usage, 1)?)?;
     }
     if let Some(max) = limits.host_bytes_max {
-        check_host_quota(lease, upload, max).await?;
+        check_host_quota(pooled, upload, max).await?;
     }
     let sql = "INSERT INTO upload (id, account, host, name, content_type, size, purpose, made_at, expires_at)
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)";
@@ -108,28 +112,28 @@ async fn reserve(
         .bind(upload.purpose as i16)
         .bind(upload.made_at.0)
         .bind(upload.expires_at.0);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     Ok(Reserved::Yes)
 }
 
 async fn store(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     id: &str,
     content_type: Option<&str>,
     bytes_max: i64,
     now: Timestamp,
 ) -> Result<bool, Error> {
     let owner_sql = "SELECT account FROM upload WHERE id = $1";
-    let Some(account) = scalar(lease.optional(sqlx::query(owner_sql).bind(id)).await?)? else {
+    let Some(account) = scalar(pooled.optional(sqlx::query(owner_sql).bind(id)).await?)? else {
         return Ok(false);
     };
-    if !lock(lease, account).await? {
+    if !lock(pooled, account).await? {
         return Ok(false);
     }
     let sql = "UPDATE upload SET stored_at = $2, content_type = coalesce(content_type, $3)
                WHERE id = $1 AND stored_at IS NULL AND expires_at > $2";
     let statement = sqlx::query(sql).bind(id).bind(now.0).bind(content_type);
-    if lease.execute(statement).await? == 0 {
+    if pooled.execute(statement).await? == 0 {
         return Ok(false);
     }
     // The new file is never evicted, and counts before all other evictable files.
@@ -142,17 +146,17 @@ async fn store(
         .bind(id)
         .bind(bytes_max)
         .bind(now.0);
-    lease.execute(statement).await?;
+    pooled.execute(statement).await?;
     Ok(true)
 }
 
 /// Records that these files were deleted. The rows of a removed account are deleted too, because it has no daily limit any more.
-async fn mark_removed(lease: &mut Lease, ids: &[String]) -> Result<(), Error> {
+async fn mark_removed(pooled: &mut PooledConnection, ids: &[String]) -> Result<(), Error> {
     for sql in [
         "UPDATE upload SET stored_at = NULL, expires_at = 0 WHERE id = ANY($1)",
         "DELETE FROM upload WHERE id = ANY($1) AND NOT EXISTS (SELECT 1 FROM account a WHERE a.id = upload.account)",
     ] {
-        lease.execute(sqlx::query(sql).bind(ids)).await?;
+        pooled.execute(sqlx::query(sql).bind(ids)).await?;
     }
     Ok(())
 }
@@ -164,9 +168,9 @@ impl Uploads for Postgres {
         upload: &Upload,
         limits: UploadLimits,
     ) -> Result<Reserved, Error> {
-        let mut lease = self.begin().await?;
-        let result = reserve(&mut lease, upload, limits).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = reserve(&mut pooled, upload, limits).await;
+        pooled.end(result).await
     }
 
     async fn upload_host_bytes(&self, host: &str, now: Timestamp) -> Result<u64, Error> {
@@ -189,9 +193,9 @@ impl Uploads for Postgres {
         now: Timestamp,
     ) -> Result<bool, Error> {
         let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
-        let mut lease = self.begin().await?;
-        let result = store(&mut lease, id, content_type, bytes_max, now).await;
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = store(&mut pooled, id, content_type, bytes_max, now).await;
+        pooled.end(result).await
     }
 
     async fn upload_list(
@@ -221,9 +225,9 @@ impl Uploads for Postgres {
         let sql =
             "UPDATE upload SET expires_at = 0 WHERE account = $1 AND id = $2 AND expires_at > $3";
         let statement = sqlx::query(sql).bind(account.0).bind(id).bind(now.0);
-        let mut lease = self.begin().await?;
-        let result = lease.execute(statement).await.map(|rows| rows > 0);
-        lease.end(result).await
+        let mut pooled = self.begin().await?;
+        let result = pooled.execute(statement).await.map(|rows| rows > 0);
+        pooled.end(result).await
     }
 
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error> {
@@ -251,9 +255,9 @@ impl Uploads for Postgres {
     }
 
     async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
-        let mut lease = self.begin_upkeep().await?;
-        let result = mark_removed(&mut lease, ids).await;
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = mark_removed(&mut pooled, ids).await;
+        pooled.end(result).await
     }
 
     async fn upload_delete_old(
@@ -267,9 +271,9 @@ impl Uploads for Postgres {
             .bind(made_before.0)
             .bind(except)
             .bind(i64::from(STEP_ROWS));
-        let mut lease = self.begin_upkeep().await?;
-        let result = lease.execute(statement).await.map(drop);
-        lease.end(result).await
+        let mut pooled = self.begin_upkeep().await?;
+        let result = pooled.execute(statement).await.map(drop);
+        pooled.end(result).await
     }
 
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error> {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 
 use super::get;
-use super::pool::{Lease, Pool};
+use super::pool::{Pool, PooledConnection};
 use crate::{AccountId, Error, Position};
 
 /// An owner's rows are indexed whenever its position is a multiple of this.
@@ -134,13 +134,13 @@ impl Indexer {
 /// compact row can appear within a block later.
 async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(), Error> {
     loop {
-        let mut lease = pool.acquire().await?;
+        let mut pooled = pool.acquire().await?;
         let last_block = sqlx::query(LAST_BLOCK).bind(owner.0);
-        let Some(last_block) = lease.optional(last_block).await? else {
+        let Some(last_block) = pooled.optional(last_block).await? else {
             return Ok(());
         };
         let indexed: i64 = get(&last_block, 0)?;
-        let rows = read(&mut lease, owner, indexed, up_to.0, false).await?;
+        let rows = read(&mut pooled, owner, indexed, up_to.0, false).await?;
         let Some(&(last_pos, _)) = rows.last() else {
             return Ok(());
         };
@@ -160,7 +160,7 @@ async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(
             let insert = sqlx::query(sql).bind(owner.0).bind(indexed);
             insert.bind(last_pos).bind(hashes)
         };
-        if lease.execute(write).await? == 0 || last_pos == up_to.0 {
+        if pooled.execute(write).await? == 0 || last_pos == up_to.0 {
             return Ok(());
         }
     }
@@ -176,19 +176,19 @@ async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Resu
         if (owner.0, pos.0) <= rebuilt {
             continue;
         }
-        let mut lease = pool.acquire().await?;
+        let mut pooled = pool.acquire().await?;
         let sql = "SELECT after_pos, last_pos FROM (SELECT * FROM archive_words WHERE owner = $1 AND after_pos < $2
                    ORDER BY after_pos DESC LIMIT 1) w WHERE last_pos >= $2 AND hashes IS DISTINCT FROM ''";
         let block = sqlx::query(sql).bind(owner.0).bind(pos.0);
-        let Some(block) = lease.optional(block).await? else {
+        let Some(block) = pooled.optional(block).await? else {
             continue;
         };
         let (after_pos, last_pos): (i64, i64) = (get(&block, 0)?, get(&block, 1)?);
         // These rows fitted into one block before, so one read returns them all.
-        let rows = read(&mut lease, owner, after_pos, last_pos, true).await?;
+        let rows = read(&mut pooled, owner, after_pos, last_pos, true).await?;
         let sql = "UPDATE archive_words SET hashes = $3 WHERE owner = $1 AND after_pos = $2";
         let update = sqlx::query(sql).bind(owner.0).bind(after_pos);
-        lease.write(update.bind(encode(after_pos, &rows))).await?;
+        pooled.write(update.bind(encode(after_pos, &rows))).await?;
         rebuilt = (owner.0, last_pos);
     }
     Ok(())
@@ -196,7 +196,7 @@ async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Resu
 
 /// The positions and words of the first rows in a range, as many as one block takes. `needs_words` skips rows without words.
 async fn read(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     after_pos: i64,
     last_pos: i64,
@@ -214,13 +214,17 @@ async fn read(
         .bind(needs_words)
         .bind(BLOCK_ROWS_MAX)
         .bind(BLOCK_BYTES_MAX);
-    let rows = lease.all(statement).await?;
+    let rows = pooled.all(statement).await?;
     let row = |row| Ok((get(row, 0)?, get(row, 1)?));
     rows.iter().map(row).collect()
 }
 
 /// Removes the hashes of rows that retention has deleted, up to this position, because they reveal words.
-pub(super) async fn forget(lease: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
+pub(super) async fn forget(
+    pooled: &mut PooledConnection,
+    owner: AccountId,
+    up_to: i64,
+) -> Result<(), Error> {
     // Delete the blocks that have no rows left, except the last one. A partly deleted block only loses its hashes.
     for sql in [
         "DELETE FROM archive_words w WHERE owner = $1 AND after_pos < $2
@@ -228,7 +232,7 @@ pub(super) async fn forget(lease: &mut Lease, owner: AccountId, up_to: i64) -> R
          AND NOT EXISTS (SELECT FROM archive_scan($1, w.after_pos, w.last_pos + 1, true, 1))",
         "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND after_pos < $2 AND hashes <> ''",
     ] {
-        lease
+        pooled
             .execute(sqlx::query(sql).bind(owner.0).bind(up_to))
             .await?;
     }

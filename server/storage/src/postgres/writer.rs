@@ -7,7 +7,7 @@
 //!
 //! An archive's *owner* is an account or a room. Its *head* is the position (row number) and time of its newest row, which the
 //! writer caches to number new rows. Each commit has a *ticket*, with which a caller that got `Unknown` looks up the outcome
-//! later in the `CommitLedger`. That is unrelated to the ledger of delivery debts. A server *claims* the database when it starts
+//! later in the `CommitOutcomes`. A server *claims* the database when it starts
 //! to serve: its writer then keeps the lock even while idle, until it is released.
 //!
 //! `Task` owns the connection, and handles the requests that its handle, `Writer`, sends. Its queries wait in `await_response`,
@@ -32,8 +32,8 @@ use super::outbox::ClearedCache;
 use super::statement::{self, Allocation};
 use super::writer_lock::{LockHolder, Locked, Locker, Locking};
 use super::writer_queries::{Probe, is_stored, load_heads, note_compact, record_clock_step};
+use crate::commit_outcomes::CommitOutcomes;
 use crate::heads::Heads;
-use crate::ledger::CommitLedger;
 use crate::{AccountId, Commit, CommitError, Error, Position, Unknown};
 
 /// Message ids are reserved from the sequence in blocks of this size.
@@ -98,7 +98,7 @@ enum Attempt {
 
 struct Task {
     setup: Setup,
-    ledger: Arc<Mutex<CommitLedger>>,
+    outcomes: Arc<Mutex<CommitOutcomes>>,
     /// The number of open connections (0 or 1), which the handle reports in `PoolState`.
     connected: Arc<AtomicU32>,
     connection: Option<PgConnection>,
@@ -245,7 +245,7 @@ impl Task {
                 .as_ref()
                 .is_some_and(|unresolved| unresolved.ticket == ticket)
             {
-                self.ledger.lock().mark_pending(ticket);
+                self.outcomes.lock().mark_pending(ticket);
                 return Err(CommitError::Unknown(Unknown { ticket }));
             }
             return Err(match failure {
@@ -372,7 +372,7 @@ impl Task {
             return Ok(None);
         };
         let stored = exists.then_some(unresolved.positions);
-        self.ledger
+        self.outcomes
             .lock()
             .record_outcome(unresolved.ticket, stored.clone());
         Ok(Some((unresolved.ticket, stored)))

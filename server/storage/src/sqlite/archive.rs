@@ -29,18 +29,18 @@ const FORGET_STEP_ACCOUNTS: usize = 64;
 #[async_trait]
 impl Archive for Sqlite {
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError> {
-        // The ticket identifies this commit in `ledger`, which has outcomes of commits and is not the ledger of delivery debts.
+        // The ticket identifies this commit in `outcomes`.
         let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
         let stage = Arc::new(Mutex::new(Stage::Queued));
         let (answer, mut answered) = oneshot::channel();
-        let ledger = self.ledger.clone();
+        let outcomes = self.outcomes.clone();
         self.writer.submit(
             stage.clone(),
             move |connection, state| archive_commit::commit(connection, state, &commit),
             move |result| {
                 // If the caller has timed out, record the outcome under its ticket for `archive_resolve`.
                 if let Err(result) = answer.send(result) {
-                    ledger.lock().record_outcome(ticket, result.ok());
+                    outcomes.lock().record_outcome(ticket, result.ok());
                 }
             },
         )?;
@@ -51,18 +51,18 @@ impl Archive for Sqlite {
         if !matches!(failure, Error::Unknown(_)) {
             return Err(failure.into());
         }
-        self.ledger.lock().mark_pending(ticket);
-        // After the channel is closed, the writer records the outcome in the ledger. An earlier result is still in the channel.
+        self.outcomes.lock().mark_pending(ticket);
+        // After the channel is closed, the writer records the outcome for later. An earlier result is still in the channel.
         answered.close();
         if let Ok(answer) = answered.try_recv() {
-            self.ledger.lock().forget(ticket);
+            self.outcomes.lock().forget(ticket);
             return Ok(answer?);
         }
         Err(CommitError::Unknown(Unknown { ticket }))
     }
 
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        self.ledger.lock().take_outcome(unknown.ticket)
+        self.outcomes.lock().take_outcome(unknown.ticket)
     }
 
     async fn archive_debts(

@@ -16,7 +16,7 @@ use super::database::Database;
 use super::placement::Placement;
 use super::{ArchiveDatabases, database};
 use crate::postgres::archive_scan::Scan;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position};
 
@@ -25,8 +25,8 @@ const STEP_AMENDMENTS: i64 = 50;
 
 impl ArchiveDatabases {
     /// Begins a snapshot (a read transaction) of the owner's archive database, in which the moved rows have all their amendments.
-    /// Fails if the database lacks moved rows. End the snapshot with [`Lease::end`].
-    pub(super) async fn open(&self, placement: &Placement) -> Result<Lease, Error> {
+    /// Fails if the database lacks moved rows. End the snapshot with [`PooledConnection::end`].
+    pub(super) async fn open(&self, placement: &Placement) -> Result<PooledConnection, Error> {
         let database = self.named(&placement.current.name)?;
         let mut archive = database.for_reads(&placement.current.id).await?;
         loop {
@@ -94,7 +94,7 @@ impl ArchiveDatabases {
     pub(super) async fn amend(
         &self,
         database: &Database,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         owner: AccountId,
         applied: i64,
     ) -> Result<bool, Error> {

@@ -13,7 +13,7 @@ use sqlx::AssertSqlSafe;
 use super::ArchiveDatabases;
 use super::database::{Database, is_read_only, unusable};
 use crate::Error;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, get};
 
 /// A claim is renewed at this age.
@@ -48,7 +48,7 @@ impl ArchiveDatabases {
     pub(super) async fn claim(
         &self,
         database: &Database,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
     ) -> Result<(), Error> {
         if self.try_claim(database, archive).await? {
             return Ok(());
@@ -68,7 +68,11 @@ impl ArchiveDatabases {
     }
 
     /// Takes or renews the claim. Returns false if the servers of another main database have it.
-    async fn try_claim(&self, database: &Database, archive: &mut Lease) -> Result<bool, Error> {
+    async fn try_claim(
+        &self,
+        database: &Database,
+        archive: &mut PooledConnection,
+    ) -> Result<bool, Error> {
         // A database that is read-only, or has no tables yet, cannot store a claim and needs no protection.
         if is_read_only(archive).await? || !extend_tables(archive).await? {
             return Ok(true);
@@ -134,7 +138,7 @@ impl ArchiveDatabases {
 
 /// Applies `additions.sql`, which creates `archive_claim` among other things, if the database lacks that table. Returns false if
 /// the database has no tables at all yet.
-async fn extend_tables(archive: &mut Lease) -> Result<bool, Error> {
+async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive_claim') IS NULL";
     let row = archive.one(sqlx::query(sql)).await?;

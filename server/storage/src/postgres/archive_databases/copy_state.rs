@@ -16,7 +16,7 @@ use sqlx::AssertSqlSafe;
 
 use super::database::{LACKS_MESSAGES, unusable};
 use super::placement::{Assignment, Placement};
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{get, scalar};
 use crate::{AccountId, Error};
 
@@ -51,7 +51,7 @@ impl CopyState {
     /// Reads the row as JSON, because a database with an older schema lacks the columns that `additions.sql` adds. Missing fields
     /// are 0.
     pub(super) async fn read(
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         owner: AccountId,
     ) -> Result<Option<CopyState>, Error> {
         let sql = "SELECT to_jsonb(c)::text FROM archive_copy c WHERE owner = $1";
@@ -70,7 +70,7 @@ impl CopyState {
     /// Whether the copy has exactly the moved rows. If the placement has no checksum, only the copy's bounds are compared.
     pub(super) async fn is_intact(
         &self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<bool, Error> {
@@ -89,7 +89,7 @@ impl CopyState {
     /// the moved rows differ from the checked range.
     pub(super) async fn checksum_of(
         &self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<i64, Error> {
@@ -116,7 +116,7 @@ impl CopyState {
     /// Makes the moved rows the checked range. The caller has locked the copy, and may then change the rows outside that range.
     pub(super) async fn store_checked_range(
         &self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<(), Error> {
@@ -132,7 +132,7 @@ impl CopyState {
 
 /// Whether a database has exactly the moved rows. Unlike [`CopyState::is_intact`], this reads all of them.
 pub(super) async fn has_all_rows(
-    archive: &mut Lease,
+    archive: &mut PooledConnection,
     placement: &Placement,
 ) -> Result<bool, Error> {
     let up_to = placement.moved_up_to.max(placement.deleted_up_to);
@@ -150,7 +150,7 @@ fn checked_range(placement: &Placement, copy: &Assignment) -> Option<(i64, i64)>
 /// The checksum of the rows above the position `from` and up to `to`. If `to` is the lower one, it is the negated checksum of the
 /// rows between the two.
 async fn checksum_between(
-    archive: &mut Lease,
+    archive: &mut PooledConnection,
     owner: AccountId,
     from: i64,
     to: i64,
@@ -171,7 +171,10 @@ async fn checksum_between(
 
 impl Placement {
     /// Reads the state of the copy in the current archive database. Fails unless that copy has exactly the moved rows.
-    pub(super) async fn verified_state(&self, archive: &mut Lease) -> Result<CopyState, Error> {
+    pub(super) async fn verified_state(
+        &self,
+        archive: &mut PooledConnection,
+    ) -> Result<CopyState, Error> {
         if let Some(state) = CopyState::read(archive, self.owner).await?
             && state.is_intact(archive, self, &self.current).await?
         {

@@ -19,7 +19,7 @@ use super::placement::{Assignment, CHANGED, Placement};
 use super::scheduler::STEP_OWNERS;
 use super::{ArchiveMover, Registration, rows};
 use crate::postgres::get;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::{AccountId, Error};
 
 /// The grace time of one archive database, in microseconds and by the main database's clock.
@@ -94,7 +94,7 @@ impl ArchiveMover<'_> {
     async fn apply_changes(
         &mut self,
         database: &Database,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<bool, Error> {
@@ -150,7 +150,7 @@ impl ArchiveMover<'_> {
     /// there may be more.
     async fn delete_outside(
         &mut self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         placement: &Placement,
         copy: &Assignment,
         expired_up_to: i64,
@@ -280,7 +280,7 @@ impl ArchiveMover<'_> {
     /// [`CHANGED`] if the discard is already done, or the owner has been assigned to this database again.
     async fn delete_copy(
         &self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         registration: &Registration,
         discard: &Discard,
     ) -> Result<bool, Error> {

@@ -12,7 +12,7 @@ use super::claim::Claim;
 use super::{MOVER_CONNECTIONS, Registration};
 use crate::postgres::connection::Setup;
 use crate::postgres::get;
-use crate::postgres::pool::{Lease, Pool};
+use crate::postgres::pool::{Pool, PooledConnection};
 use crate::{Error, PostgresConfig};
 
 const SCHEMA: &str = concat!(
@@ -52,29 +52,29 @@ pub(super) fn settings(main: &PostgresConfig, url: &str) -> PostgresConfig {
 
 /// Fails unless the connected database has this id. Returns its *generation*, a number that differs from the main database's
 /// record of it after either one was restored.
-pub(super) async fn identify(lease: &mut Lease, id: &str) -> Result<i64, Error> {
+pub(super) async fn identify(pooled: &mut PooledConnection, id: &str) -> Result<i64, Error> {
     let sql = "SELECT generation FROM archive_identity WHERE id = $1";
-    let row = lease.optional(sqlx::query(sql).bind(id)).await?;
+    let row = pooled.optional(sqlx::query(sql).bind(id)).await?;
     get(&row.ok_or_else(|| Error::Other(WRONG_DATABASE.into()))?, 0)
 }
 
 /// Begins a transaction in an archive database. It has a timeout, because a frozen member would hold the owner's locks for ever.
-pub(super) async fn begin(archive: &mut Lease) -> Result<(), Error> {
+pub(super) async fn begin(archive: &mut PooledConnection) -> Result<(), Error> {
     archive.begin().await?;
     let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
     archive.execute(timeout).await.map(drop)
 }
 
-pub(super) async fn is_read_only(archive: &mut Lease) -> Result<bool, Error> {
+pub(super) async fn is_read_only(archive: &mut PooledConnection) -> Result<bool, Error> {
     let setting = sqlx::query("SELECT current_setting('transaction_read_only') = 'on'");
     get(&archive.one(setting).await?, 0)
 }
 
 /// Whether an archive database's tables have been created. Fails if the connection leads to a main database instead.
-async fn has_tables(lease: &mut Lease) -> Result<bool, Error> {
+async fn has_tables(pooled: &mut PooledConnection) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive') IS NOT NULL";
-    let row = lease.one(sqlx::query(sql)).await?;
+    let row = pooled.one(sqlx::query(sql)).await?;
     match (get::<bool>(&row, 0)?, get::<bool>(&row, 1)?) {
         (false, true) => Err(Error::Other(WRONG_DATABASE.into())),
         (has_identity, _) => Ok(has_identity),
@@ -122,46 +122,50 @@ impl Database {
     }
 
     /// Checks the id of the database behind a new connection, and adds the database's name to any error.
-    async fn identified(&self, lease: Result<Lease, Error>, id: &str) -> Result<Lease, Error> {
+    async fn identified(
+        &self,
+        pooled: Result<PooledConnection, Error>,
+        id: &str,
+    ) -> Result<PooledConnection, Error> {
         let named = |error| unusable(&self.name, &reason(error));
-        let mut lease = lease.map_err(named)?;
-        identify(&mut lease, id).await.map_err(named)?;
-        Ok(lease)
+        let mut pooled = pooled.map_err(named)?;
+        identify(&mut pooled, id).await.map_err(named)?;
+        Ok(pooled)
     }
 
-    pub(super) async fn for_reads(&self, id: &str) -> Result<Lease, Error> {
+    pub(super) async fn for_reads(&self, id: &str) -> Result<PooledConnection, Error> {
         self.check_not_failed()?;
         self.identified(self.reads.acquire().await, id).await
     }
 
-    pub(super) async fn for_mover(&self, id: &str) -> Result<Lease, Error> {
+    pub(super) async fn for_mover(&self, id: &str) -> Result<PooledConnection, Error> {
         self.check_not_failed()?;
-        let lease = self
+        let pooled = self
             .mover
             .acquire_until(Instant::now() + MOVER_DEADLINE)
             .await;
-        self.identified(lease, id).await
+        self.identified(pooled, id).await
     }
 
     /// Checks the database's id, and returns its generation. If it is empty and `may_create` is set, creates its tables first.
     pub(super) async fn prepare(&self, id: &str, may_create: bool) -> Result<i64, Error> {
-        let mut lease = self.mover.acquire().await?;
-        if may_create && !has_tables(&mut lease).await? {
-            lease.begin().await?;
-            lease.script(AssertSqlSafe(SCHEMA.to_owned())).await?;
+        let mut pooled = self.mover.acquire().await?;
+        if may_create && !has_tables(&mut pooled).await? {
+            pooled.begin().await?;
+            pooled.script(AssertSqlSafe(SCHEMA.to_owned())).await?;
             let insert = sqlx::query("INSERT INTO archive_identity (id) VALUES ($1)").bind(id);
-            let inserted = lease.execute(insert).await;
-            lease.end(inserted).await?;
+            let inserted = pooled.execute(insert).await;
+            pooled.end(inserted).await?;
         }
-        let generation = identify(&mut lease, id).await?;
+        let generation = identify(&mut pooled, id).await?;
         *self.failure.lock() = None;
         Ok(generation)
     }
 
     async fn probe(&self, registration: &Registration) -> Result<(), Error> {
-        let mut lease = self.mover.acquire().await?;
-        if has_tables(&mut lease).await? {
-            identify(&mut lease, &registration.id).await?;
+        let mut pooled = self.mover.acquire().await?;
+        if has_tables(&mut pooled).await? {
+            identify(&mut pooled, &registration.id).await?;
         } else if registration.is_used {
             return Err(Error::Other(EMPTY.into()));
         }

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
 use super::ArchiveDatabases;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, Error};
 
@@ -36,7 +36,7 @@ pub(super) struct SweptRoom {
 /// `address` is `None` and only the host is recorded. Runs in the caller's transaction, and does nothing if there is no archive
 /// database.
 pub(in crate::postgres) async fn record_removal(
-    main: &mut Lease,
+    main: &mut PooledConnection,
     owner: AccountId,
     address: Option<&str>,
     host: &str,
@@ -82,7 +82,7 @@ impl ArchiveDatabases {
     /// erasure applies whichever host it names.
     pub(super) async fn blank_erased(
         &self,
-        archive: &mut Lease,
+        archive: &mut PooledConnection,
         room: &SweptRoom,
     ) -> Result<(), Error> {
         // Lists everyone who has sent a message in this copy. After the room, the arguments are the range of positions (all), the

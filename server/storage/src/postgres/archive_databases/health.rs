@@ -41,13 +41,13 @@ impl ArchiveDatabases {
                 return Ok(None);
             };
             database.check_not_failed()?;
-            let mut lease = database.reads.acquire().await?;
+            let mut pooled = database.reads.acquire().await?;
             let began = Instant::now();
-            lease.script(AssertSqlSafe("SELECT 1".to_owned())).await?;
+            pooled.script(AssertSqlSafe("SELECT 1".to_owned())).await?;
             let latency_us = began.elapsed().as_micros() as u64;
             // A backup needs one more connection.
             let connections = self.config.archive_connections + MOVER_CONNECTIONS + 1;
-            Ok(Some(describe(&mut lease, connections, latency_us).await?))
+            Ok(Some(describe(&mut pooled, connections, latency_us).await?))
         })
     }
 

@@ -25,7 +25,7 @@ use super::scheduler::RETRY_US;
 use crate::postgres::accounts::delete_rows;
 use crate::postgres::archive_query::{clock_steps, watermark};
 use crate::postgres::archive_scan::Scan;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, PosRange, Position, Timestamp};
 
@@ -281,7 +281,11 @@ impl ArchiveMover<'_> {
 /// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a block, with the
 /// columns `owner`, `after_pos`, `last_pos` and `hashes`. The hashes are empty if there are no words, and NULL if a search must
 /// read the rows. Rows that return from an archive database get new blocks.
-async fn cut_search_index(main: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
+async fn cut_search_index(
+    main: &mut PooledConnection,
+    owner: AccountId,
+    up_to: i64,
+) -> Result<(), Error> {
     // The first statement deletes the blocks that begin below `up_to`. If one reaches above it, that part becomes a new block.
     // The hashes are not split, so they become NULL unless the old block was empty. The second statement adds an empty block for
     // the moved rows. Indexing continues from an owner's last block, so one block must always remain.

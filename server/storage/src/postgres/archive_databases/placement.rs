@@ -15,7 +15,7 @@ use super::ArchiveDatabases;
 use crate::clock_steps::{self, ClockSteps};
 use crate::postgres::get;
 use crate::postgres::partitions::YIELD_TO_COMMITS;
-use crate::postgres::pool::{Lease, Statement};
+use crate::postgres::pool::{PooledConnection, Statement};
 use crate::{AccountId, ArchiveFilter, Error, Position};
 
 /// The error for a step whose placement has changed since it was read. The mover's next step reads the placement again.
@@ -74,13 +74,16 @@ impl Assignment {
 }
 
 impl Placement {
-    pub(super) async fn of(main: &mut Lease, owner: AccountId) -> Result<Option<Placement>, Error> {
+    pub(super) async fn of(
+        main: &mut PooledConnection,
+        owner: AccountId,
+    ) -> Result<Option<Placement>, Error> {
         Placement::select(main, "owner = $1", owner.0).await
     }
 
     /// The first placement with moved rows whose owner is `owner` or higher.
     pub(super) async fn first_moved(
-        main: &mut Lease,
+        main: &mut PooledConnection,
         owner: i64,
     ) -> Result<Option<Placement>, Error> {
         Placement::select(
@@ -92,7 +95,7 @@ impl Placement {
     }
 
     async fn select(
-        main: &mut Lease,
+        main: &mut PooledConnection,
         condition: &str,
         owner: i64,
     ) -> Result<Option<Placement>, Error> {
@@ -179,7 +182,7 @@ impl Placement {
 ///
 /// The lock can block the commits of new messages, so never wait for an archive database while holding it.
 pub(super) async fn begin_change(
-    main: &mut Lease,
+    main: &mut PooledConnection,
     owner: AccountId,
     change: Statement<'_>,
 ) -> Result<(), Error> {

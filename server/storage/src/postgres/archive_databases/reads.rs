@@ -6,7 +6,7 @@
 //! Every read of it is therefore restricted to that range.
 //!
 //! `read_archive` reads the recent rows and the placement first, and the moved rows only if the answer needs them. `Page`, `Keys`
-//! and `Peers` are the queries that it can run. A `Lease` is a connection that is borrowed from a pool.
+//! and `Peers` are the queries that it can run. A `PooledConnection` is a connection that is borrowed from a pool.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::placement::Placement;
 use crate::postgres::archive_scan::Scan;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, archive_query, get};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, Direction, Error, PageRequest, Position, Timestamp,
@@ -29,7 +29,7 @@ pub(in crate::postgres) trait Read: Sync {
     /// Reads the main database or, with a placement, the moved rows in an archive database.
     async fn run(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error>;
@@ -140,8 +140,8 @@ impl Postgres {
         may_use_replica: bool,
     ) -> Result<(R::Output, Option<Placement>), Error> {
         let began = Instant::now();
-        if may_use_replica && let Some(lease) = self.replica_lease(owner).await {
-            match self.read_with_placement(lease, owner, read).await {
+        if may_use_replica && let Some(pooled) = self.replica_lease(owner).await {
+            match self.read_with_placement(pooled, owner, read).await {
                 Err(error) => self.note_replica_failure(&error, began),
                 done => return done,
             }
@@ -153,7 +153,7 @@ impl Postgres {
     /// Reads the main database's rows and the placement in one snapshot.
     async fn read_with_placement<R: Read>(
         &self,
-        mut main: Lease,
+        mut main: PooledConnection,
         owner: AccountId,
         read: &R,
     ) -> Result<(R::Output, Option<Placement>), Error> {
@@ -200,7 +200,7 @@ impl Read for Page<'_> {
 
     async fn run(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<ArchivePage, Error> {
@@ -209,7 +209,7 @@ impl Read for Page<'_> {
         if let Some(placement) = moved {
             let filter = placement.restrict(self.filter);
             return archive_query::page(
-                lease,
+                pooled,
                 owner,
                 &filter,
                 self.request,
@@ -217,8 +217,8 @@ impl Read for Page<'_> {
             )
             .await;
         }
-        let steps = archive_query::clock_steps_for(lease, self.filter).await?;
-        archive_query::page(lease, owner, self.filter, self.request, &steps).await
+        let steps = archive_query::clock_steps_for(pooled, self.filter).await?;
+        archive_query::page(pooled, owner, self.filter, self.request, &steps).await
     }
 
     /// Moved rows are older, so a forward page needs them if it starts among them. A backward page needs them only if the recent
@@ -297,14 +297,14 @@ impl Read for Keys<'_> {
 
     async fn run(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
         let restricted = moved.map(|placement| placement.restrict(self.filter));
         let filter = restricted.as_ref().unwrap_or(self.filter);
         let scan = Scan::new(owner, filter, self.direction, self.limit as i64);
-        scan.keys(lease).await
+        scan.keys(pooled).await
     }
 
     fn needs_moved(&self, recent: &Self::Output, placement: &Placement) -> bool {
@@ -333,7 +333,7 @@ impl Read for Peers<'_> {
 
     async fn run(
         &self,
-        lease: &mut Lease,
+        pooled: &mut PooledConnection,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
@@ -345,7 +345,7 @@ impl Read for Peers<'_> {
             .bind(owner.0)
             .bind(low)
             .bind(high);
-        let rows = lease
+        let rows = pooled
             .all(statement.bind(self.after).bind(i64::from(self.limit)))
             .await?;
         let peer = |row| Ok((get(row, 0)?, Timestamp(get(row, 1)?)));

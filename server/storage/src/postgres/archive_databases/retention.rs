@@ -10,7 +10,7 @@ use super::copy_state::checksum;
 use super::placement::Placement;
 use crate::postgres::archive_query::first_at_or_after;
 use crate::postgres::archive_scan::Scan;
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, get, scalar};
 use crate::{AccountId, ArchiveFilter, ArchiveRetention, Direction, Error};
 
@@ -20,7 +20,7 @@ use crate::{AccountId, ArchiveFilter, ArchiveRetention, Direction, Error};
 /// `last` is the highest deleted position. Up to `all_up_to`, every delivered row is deleted, so the mover deletes the copies of
 /// those rows too. That can be below `last` if the clock was set back, because expired rows then mix with rows that must stay.
 pub(in crate::postgres) async fn record_deletion(
-    main: &mut Lease,
+    main: &mut PooledConnection,
     owner: AccountId,
     last: i64,
     all_up_to: i64,

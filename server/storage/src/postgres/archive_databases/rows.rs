@@ -16,7 +16,7 @@ use super::{ArchiveDatabases, database};
 use crate::packing::pack;
 use crate::postgres::archive_query::STANZA;
 use crate::postgres::archive_scan::{Scan, order};
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::word_index::{self, BLOCK_BYTES_MAX};
 use crate::postgres::{get, tables};
 use crate::tables::{Cell, TABLES, Table};
@@ -55,7 +55,7 @@ pub(super) fn key(row: &[Cell]) -> (i64, i64) {
 /// Reads one batch of the archived rows above `after` and up to `up_to`: the first ones, or the last if `direction` is backward.
 /// They are returned in ascending order, and each contains its stanza.
 pub(super) async fn read(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     after: i64,
     up_to: i64,
@@ -76,7 +76,7 @@ pub(super) async fn read(
          WHERE number = 1 OR (bytes <= {BATCH_BYTES} AND word_bytes < {BLOCK_BYTES_MAX}) ORDER BY pos",
         order(direction)
     );
-    let found = lease.all(scan.statement(&select)).await?;
+    let found = pooled.all(scan.statement(&select)).await?;
     let table = archive_table();
     found
         .iter()
@@ -119,12 +119,12 @@ pub(super) fn amend(row: &mut [Cell], bytes: Option<Vec<u8>>, peer: Option<Strin
 /// Inserts those of the rows that the database lacks. The search index is taken to cover the positions up to `indexed`, so one
 /// block is added for the rows above it.
 pub(super) async fn insert(
-    lease: &mut Lease,
+    pooled: &mut PooledConnection,
     owner: AccountId,
     rows: &[Row],
     indexed: i64,
 ) -> Result<(), Error> {
-    let inserted = tables::insert(lease, archive_table(), rows, "ON CONFLICT DO NOTHING").await?;
+    let inserted = tables::insert(pooled, archive_table(), rows, "ON CONFLICT DO NOTHING").await?;
     let words = |row: &Row| match &row[WORDS] {
         Cell::Text(words) => (key(row).1, Some(words.clone())),
         _ => (key(row).1, None),
@@ -135,7 +135,7 @@ pub(super) async fn insert(
     // words.
     if inserted > unindexed.len() as u64 {
         let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2";
-        lease
+        pooled
             .execute(sqlx::query(sql).bind(owner.0).bind(key(&rows[0]).1))
             .await?;
     }
@@ -145,7 +145,7 @@ pub(super) async fn insert(
             "INSERT INTO archive_words AS w VALUES ($1, $2, $3, $4) ON CONFLICT (owner, after_pos)
                    DO UPDATE SET last_pos = greatest(w.last_pos, $3), hashes = NULL";
         let block = sqlx::query(sql).bind(owner.0).bind(indexed).bind(*last);
-        lease
+        pooled
             .execute(block.bind(word_index::encode(indexed, &unindexed)))
             .await?;
     }
@@ -172,7 +172,7 @@ pub(super) enum Appended {
 /// it is either refused, or committed before the deletion is applied.
 pub(super) async fn append(
     databases: &ArchiveDatabases,
-    archive: &mut Lease,
+    archive: &mut PooledConnection,
     placement: &Placement,
     target: &Assignment,
     rows: &[Row],
@@ -227,7 +227,7 @@ pub(super) async fn append(
 /// Deletes a batch of an archive database's rows above `after` and up to `up_to`, in the caller's transaction, and cuts them out
 /// of the search index. Returns whether there may be more.
 pub(super) async fn delete(
-    archive: &mut Lease,
+    archive: &mut PooledConnection,
     owner: AccountId,
     after: i64,
     up_to: i64,

@@ -14,17 +14,17 @@ use std::collections::HashMap;
 use super::database::{NOT_CONFIGURED, identify, settings, unusable};
 use super::placement::Placement;
 use super::rows::{self, Row, key};
-use crate::postgres::pool::Lease;
+use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, get, tables};
 use crate::tables::{BATCH_BYTES, BATCH_ROWS, Cell, Table, row_bytes};
 use crate::{Direction, Error, PostgresConfig};
 
 /// An open snapshot of each archive database that has moved rows, by its name.
 #[derive(Default)]
-pub(crate) struct MovedRows(HashMap<String, Lease>);
+pub(crate) struct MovedRows(HashMap<String, PooledConnection>);
 
 /// Connects to an archive database and begins a snapshot. Fails unless the database has this `id`, which detects a wrong URL.
-async fn begin(config: PostgresConfig, id: &str) -> Result<Lease, Error> {
+async fn begin(config: PostgresConfig, id: &str) -> Result<PooledConnection, Error> {
     let mut archive = Postgres::console(&config).await?;
     archive.begin_snapshot().await?;
     identify(&mut archive, id).await?;
@@ -35,7 +35,7 @@ impl MovedRows {
     /// Begins a snapshot of each archive database. The caller must have begun the snapshot of `main` first: a row is copied
     /// before it counts as moved, so these later snapshots have every row that has moved according to `main`.
     pub(crate) async fn open(
-        main: &mut Lease,
+        main: &mut PooledConnection,
         config: &PostgresConfig,
     ) -> Result<MovedRows, Error> {
         let mut moved = MovedRows::default();
@@ -76,7 +76,7 @@ impl MovedRows {
     /// The next rows of a table in key order, from all databases. Empty at its end.
     pub(crate) async fn batch(
         &mut self,
-        main: &mut Lease,
+        main: &mut PooledConnection,
         table: &Table,
         after: Option<&[Cell]>,
     ) -> Result<Vec<Vec<Cell>>, Error> {
@@ -118,7 +118,7 @@ impl MovedRows {
     /// `archive_words`, reads the blocks of the search index instead, and omits the hashes of those that may be outdated.
     async fn read(
         &mut self,
-        main: &mut Lease,
+        main: &mut PooledConnection,
         table: &Table,
         placement: &Placement,
         after: i64,

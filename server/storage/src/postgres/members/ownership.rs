@@ -98,8 +98,8 @@ impl Ownership for Members {
     async fn touch_heartbeat(&self) -> Result<(), Error> {
         let sql = "UPDATE meta SET value = value WHERE key = 'cluster_heartbeat'";
         // No retry, because it would hide an outage.
-        let mut lease = self.pool.acquire().await?;
-        lease.write(sqlx::query(sql)).await.map(drop)
+        let mut pooled = self.pool.acquire().await?;
+        pooled.write(sqlx::query(sql)).await.map(drop)
     }
 
     async fn renew_heartbeat(&self, seen: &OwningCluster, heartbeat: &[u8]) -> Result<bool, Error> {
@@ -140,15 +140,15 @@ impl Ownership for Members {
     }
 
     async fn identity(&self) -> Result<DatabaseIdentity, Error> {
-        let mut lease = self.pool.acquire().await?;
+        let mut pooled = self.pool.acquire().await?;
         // `false`: this commits nothing. If the query fails, `timeline` returns zeros instead of an error.
-        let lineage = lease
+        let lineage = pooled
             .run_with_deadline(false, async |connection: &mut sqlx::PgConnection| {
                 Ok(failover::timeline(connection).await)
             })
             .await?;
         // This query comes last, so that a broken connection is an error instead of an unknown timeline.
-        let name = lease
+        let name = pooled
             .one(sqlx::query("SELECT current_database()::text"))
             .await?;
         Ok(DatabaseIdentity {

@@ -1,7 +1,7 @@
 //! Starts the archive writer's task, which commits all batches of messages on one connection, and sends requests to it.
 //!
 //! If the connection breaks during a commit, the commit can return `Unknown`. Each commit therefore gets a ticket. The task later
-//! records the outcome under that ticket in the `CommitLedger`, where `resolve` finds it.
+//! records the outcome under that ticket in the `CommitOutcomes`, where `resolve` finds it.
 //!
 //! The task's connection holds the *writer's lock*, an exclusive advisory lock in PostgreSQL. A new connection that obtains this
 //! lock knows that the old one can no longer commit.
@@ -16,8 +16,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::{ConnectProblem, RETRY_DELAY, Request, Task};
+use crate::commit_outcomes::CommitOutcomes;
 use crate::heads::Heads;
-use crate::ledger::CommitLedger;
 use crate::postgres::connection::Setup;
 use crate::postgres::failover::PrimaryWatch;
 use crate::postgres::lock;
@@ -28,13 +28,13 @@ use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown}
 /// The maximum number of queued batches.
 const QUEUE_COMMITS_MAX: usize = 1024;
 
-/// The handle through which the engine sends requests to the writer task. It shares `ledger`, `connected`, `taken_by`, `problem`
+/// The handle through which the engine sends requests to the writer task. It shares `outcomes`, `connected`, `taken_by`, `problem`
 /// and `waiting` with the task.
 pub(crate) struct Writer {
     setup: Setup,
     /// `None` after `close`.
     sender: Mutex<Option<mpsc::Sender<Request>>>,
-    ledger: Arc<Mutex<CommitLedger>>,
+    outcomes: Arc<Mutex<CommitOutcomes>>,
     /// The number of the task's open connections: 0 or 1.
     connected: Arc<AtomicU32>,
     taken_by: LockHolder,
@@ -52,7 +52,7 @@ impl Writer {
     /// Starts the task; it connects when there is something to write.
     pub(crate) fn start(setup: Setup, deadline: Duration) -> Writer {
         let (sender, receiver) = mpsc::channel(QUEUE_COMMITS_MAX);
-        let ledger = Arc::<Mutex<CommitLedger>>::default();
+        let outcomes = Arc::<Mutex<CommitOutcomes>>::default();
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
@@ -66,7 +66,7 @@ impl Writer {
                 lock::DATABASE
             },
             setup: setup.clone(),
-            ledger: ledger.clone(),
+            outcomes: outcomes.clone(),
             connected: connected.clone(),
             connection: None,
             primary_watch: PrimaryWatch::default(),
@@ -86,7 +86,7 @@ impl Writer {
         Writer {
             setup,
             sender,
-            ledger,
+            outcomes,
             connected,
             taken_by,
             problem,
@@ -130,7 +130,7 @@ impl Writer {
 
     /// The commit's positions if it was stored, or `None` if not. Returns `Unavailable` while that is still unknown.
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        let outcome = self.ledger.lock().take_outcome(unknown.ticket);
+        let outcome = self.outcomes.lock().take_outcome(unknown.ticket);
         // A fenced member cannot connect again, so it never learns the outcome. It returns `Fenced` instead of `Unavailable`,
         // which would make the caller keep asking.
         match &outcome {

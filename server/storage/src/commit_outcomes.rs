@@ -1,5 +1,5 @@
 //! Records the outcome of commits whose callers have timed out. Such a caller gets a *ticket*, a number with which it can query the
-//! outcome later. This is unrelated to the ledger of delivery debts in `core`.
+//! outcome later.
 
 use std::collections::HashMap;
 
@@ -17,11 +17,11 @@ enum Outcome {
 
 /// The outcomes of commits, by ticket.
 #[derive(Debug, Default)]
-pub(crate) struct CommitLedger {
+pub(crate) struct CommitOutcomes {
     outcomes: HashMap<u64, Outcome>,
 }
 
-impl CommitLedger {
+impl CommitOutcomes {
     /// Registers a commit as pending, before its caller receives `CommitError::Unknown`.
     pub(crate) fn mark_pending(&mut self, ticket: u64) {
         if self.outcomes.len() >= TICKETS_MAX {
