@@ -58,6 +58,7 @@ mod stored_hosts;
 mod strangers;
 mod tables;
 mod transfers;
+mod turn_time;
 mod uploads;
 mod user_search;
 mod values;
@@ -101,7 +102,7 @@ pub use invitations::{
     InvitationKind, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
 pub use maintenance::{
-    Description, Finding, Maintenance, MaintenanceLock, PoolState, Progress, TableCount,
+    Description, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress, TableCount,
 };
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{MissingKeyCount, MissingKeys};

@@ -1,6 +1,7 @@
 //! The server's own secrets and settings, health and consistency checks, backups and copies.
 
 use std::path::Path;
+use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -78,8 +79,19 @@ pub struct PoolState {
     pub in_use: u32,
     /// Calls that wait for a connection.
     pub waiting: u32,
+    /// For how long a call has kept its connection lately, on average. It is zero for the writer.
+    pub turn_time: Duration,
     /// Why the pool is unusable, if [`Maintenance::ping`] does not detect that.
     pub problem: Option<String>,
+}
+
+/// The reason why a database that is running completes no work.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// Commits wait for a synchronous standby.
+    MissingStandby,
+    /// Statements wait for a lock. The text describes its holder.
+    Lock(String),
 }
 
 /// The number of rows in a table, and a checksum of them that does not depend on their order.
@@ -125,6 +137,12 @@ pub trait Maintenance {
     /// # Errors
     /// [`Error::InUse`] if another server has taken the database from this one.
     async fn ping(&self) -> Result<u64, Error>;
+
+    /// Asks the database what this server's statements wait for. It uses no pool, so it also works while the pools are full.
+    ///
+    /// # Errors
+    /// If the database cannot be reached.
+    async fn obstacle(&self) -> Result<Option<Obstacle>, Error>;
 
     /// The database as `eider check` reports it.
     async fn describe(&self) -> Result<Description, Error>;

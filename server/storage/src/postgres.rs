@@ -3,6 +3,7 @@
 
 mod access;
 mod accounts;
+mod activity;
 mod archive;
 pub(crate) mod archive_databases;
 mod archive_query;

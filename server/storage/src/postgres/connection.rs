@@ -204,11 +204,8 @@ impl Setup {
 
 /// The process id of a connection's backend.
 pub(super) async fn backend_id(connection: &mut PgConnection) -> Result<i32, Error> {
-    let row = sqlx::query("SELECT pg_backend_pid()")
-        .fetch_one(connection)
-        .await
-        .map_err(error)?;
-    row.try_get(0).map_err(error)
+    let mut rows = script(connection, "SELECT pg_backend_pid()".to_owned()).await?;
+    super::scalar(rows.pop())?.ok_or_else(|| Error::Corrupt("a query returned no row".into()))
 }
 
 /// Runs statements without parameters in one round trip, and returns the rows of all. The first use of a prepared statement
@@ -301,6 +298,17 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
         sqlx::Error::Configuration(_) | sqlx::Error::Encode(_) => Error::Other(text),
         _ => Error::Unavailable(text),
     }
+}
+
+/// Whether the server gave up on one statement, because of a timeout or a deadlock. The connection still works then.
+pub(super) fn is_contention(failure: &sqlx::Error) -> bool {
+    let database = failure
+        .as_database_error()
+        .and_then(|error| error.try_downcast_ref::<PgDatabaseError>());
+    database.is_some_and(|error| {
+        error.severity() == PgSeverity::Error
+            && ["57014", "55P03", "40001", "40P01"].contains(&error.code())
+    })
 }
 
 /// Classifies a failed commit. It certainly had no effect only if it could not be encoded, or if the server rejected it and kept

@@ -20,6 +20,7 @@ use sqlx::{ConnectOptions, Connection, Row};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::activity::ActivityProbe;
 use super::connection::{NO_FREE_CONNECTION, STANDBY, Setup, check_primary, connect_error};
 use super::latency::Latency;
 use super::primaries::{Lineage, PrimaryFiles};
@@ -82,6 +83,7 @@ pub(super) struct Hosts {
     /// For each server, whether the next login gets [`SLOW_LOGIN`] more time.
     is_login_slow: Vec<AtomicBool>,
     pub(super) latency: Latency,
+    pub(super) activity: ActivityProbe,
 }
 
 /// Detects whether the server that a connection was opened to has been replaced as the primary.
@@ -161,6 +163,7 @@ impl Hosts {
             files: files.filter(|_| config.records_primaries),
             is_login_slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
             latency: Latency::default(),
+            activity: ActivityProbe::default(),
             all,
             state: watch::Sender::default(),
             is_polling: AtomicBool::new(false),

@@ -16,8 +16,8 @@ use super::statement::month_of;
 use super::{Postgres, get, lock, members, migrate, partitions, scalar, tables};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, PoolState, Progress,
-    TableCount, Timestamp,
+    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState,
+    Progress, TableCount, Timestamp,
 };
 
 /// Rows deleted in one transaction of a sweep.
@@ -123,6 +123,10 @@ impl Maintenance for Postgres {
             }));
         }
         Ok(description)
+    }
+
+    async fn obstacle(&self) -> Result<Option<Obstacle>, Error> {
+        Ok(self.login.activity().await?.obstacle)
     }
 
     fn pools(&self) -> Vec<PoolState> {

@@ -1,19 +1,28 @@
 //! A small connection pool. The pool of sqlx leaks permits when a dead connection is returned (launchbadge/sqlx issue 4349).
-//! This pool closes a connection whose statement was cancelled or may have broken it, or that is returned in a transaction.
+//!
+//! A slow server is not a failed one. Callers wait while the queue moves, and their deadline starts when they get a connection.
+//! A connection whose statement is *abandoned*, by a timeout or by its caller, keeps its place in the pool while the server
+//! still works on it. The pool's size therefore limits the server's backends.
 
+mod pooled;
+
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sqlx::postgres::{PgArguments, PgConnection, PgRow};
+use sqlx::postgres::{PgArguments, PgConnection};
 use sqlx::query::Query;
-use sqlx::{AssertSqlSafe, Connection, Postgres};
+use sqlx::{Connection, Postgres};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::connection::{NO_FREE_CONNECTION, Setup, commit_error, error};
-use super::failover::{NO_RESPONSE, PRIMARY_CHANGED, PrimaryWatch};
+pub(crate) use self::pooled::PooledConnection;
+use super::activity::Activity;
+use super::connection::{NO_FREE_CONNECTION, Setup, backend_id};
+use super::failover::{POOL_SIZE_ADVICE, PrimaryWatch};
+use crate::turn_time::TurnTime;
 use crate::{Error, PoolState};
 
 /// A connection that was idle for longer is checked before use.
@@ -24,8 +33,11 @@ const TRUSTED_ROUND_TRIPS: u32 = 20;
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Round trips of logging in and setting up a connection.
 const CONNECT_ROUND_TRIPS: u32 = 24;
-/// Round trips of a statement that is not prepared yet.
-const STATEMENT_ROUND_TRIPS: u32 = 2;
+
+/// The longest wait in a queue that moves. It leaves time to answer before clients and other members give up, after 30 seconds.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(12);
+/// Most cancelled statements are answered within this time, so that the server need not be asked about them.
+const CANCELLED_GRACE: Duration = Duration::from_secs(1);
 
 /// The interval at which idle connections to a former primary are closed.
 const OLD_PRIMARY_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,11 +52,17 @@ const FAILURE_MEMORY: Duration = Duration::from_secs(15);
 
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
-struct IdleConnection {
+/// A connection to one of the server's processes.
+struct Backend {
     connection: PgConnection,
+    process_id: i32,
     primary_watch: PrimaryWatch,
-    since: Instant,
     generation: u64,
+}
+
+struct IdleConnection {
+    backend: Backend,
+    since: Instant,
 }
 
 /// Decrements the count of waiting callers, also if the caller is cancelled.
@@ -68,6 +86,9 @@ pub(crate) struct Pool {
     generation: AtomicU64,
     open: AtomicU32,
     waiting: AtomicU32,
+    turn_time: TurnTime,
+    /// When the server last answered a statement of this pool.
+    answered_at: Mutex<Instant>,
     closed: AtomicBool,
     /// When the log last said that the server has no free connection.
     warned_full_at: Mutex<Option<Instant>>,
@@ -93,6 +114,8 @@ impl Pool {
             generation: AtomicU64::new(0),
             open: AtomicU32::new(0),
             waiting: AtomicU32::new(0),
+            turn_time: TurnTime::default(),
+            answered_at: Mutex::new(Instant::now()),
             closed: AtomicBool::new(false),
             warned_full_at: Mutex::default(),
             failure: Mutex::default(),
@@ -105,31 +128,57 @@ impl Pool {
 
     /// Takes a connection. All statements on it together must finish within the pool's deadline, extended on a slow network.
     pub(crate) async fn acquire(self: &Arc<Pool>) -> Result<PooledConnection, Error> {
-        self.acquire_until(Instant::now() + self.deadline).await
+        self.wait_in_queue(Instant::now() + QUEUE_TIMEOUT.max(self.deadline))
+            .await
     }
 
-    /// Like `acquire`, with an explicit deadline.
+    /// Like `acquire`, with one deadline for the wait and the statements.
     pub(crate) async fn acquire_until(
         self: &Arc<Pool>,
         deadline: Instant,
     ) -> Result<PooledConnection, Error> {
         let began = Instant::now();
         let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
-        let acquire_by = deadline.min(began + self.deadline) + extension;
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        let waiting = WaitingGuard(&self.waiting);
-        let leased = timeout_at(acquire_by, self.pooled()).await;
-        drop(waiting);
-        let leased = leased.unwrap_or_else(|_| {
-            Err(Error::Unavailable(format!(
-                "timed out waiting for a connection from the {} pool",
-                self.name
-            )))
-        });
-        let mut pooled = leased.inspect_err(|failure| self.record_failure(failure))?;
+        let mut pooled = self
+            .wait_in_queue(deadline.min(began + self.deadline))
+            .await?;
+
         // Time on a slow network does not count against the deadline, up to `extension`. The same applies to each statement.
         pooled.deadline = deadline + began.elapsed().min(extension);
         Ok(pooled)
+    }
+
+    /// Waits for a connection until `limit`, or until the server has answered nobody for the pool's deadline.
+    async fn wait_in_queue(self: &Arc<Pool>, limit: Instant) -> Result<PooledConnection, Error> {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let _waiting = WaitingGuard(&self.waiting);
+        let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
+        let give_up_at = |moved_at: Instant| limit.min(moved_at + self.deadline) + extension;
+
+        let mut until = give_up_at(Instant::now());
+        let mut borrowing = pin!(self.borrow());
+        let result = loop {
+            if let Ok(result) = timeout_at(until, &mut borrowing).await {
+                break result;
+            }
+            until = give_up_at(*self.answered_at.lock());
+            if until <= Instant::now() {
+                let name = self.name;
+                break Err(Error::Unavailable(format!(
+                    "timed out waiting for a connection from the {name} pool"
+                )));
+            }
+        };
+        result.inspect_err(|failure| self.record_failure(failure))
+    }
+
+    fn record_answer(&self, took: Duration) {
+        self.setup.latency().record(took);
+        *self.answered_at.lock() = Instant::now();
+    }
+
+    pub(super) async fn activity(&self) -> Result<Activity, Error> {
+        self.setup.hosts.activity.observe(&self.setup).await
     }
 
     pub(super) fn record_failure(&self, failure: &Error) {
@@ -167,16 +216,16 @@ impl Pool {
     }
 
     /// Waits for a connection. While the server has no room for another one, callers share those that are open.
-    async fn pooled(self: &Arc<Pool>) -> Result<PooledConnection, Error> {
+    async fn borrow(self: &Arc<Pool>) -> Result<PooledConnection, Error> {
         loop {
-            if let Some(pooled) = self.try_lease().await? {
+            if let Some(pooled) = self.try_borrow().await? {
                 return Ok(pooled);
             }
         }
     }
 
     /// Waits for a permit, and returns an idle connection that still works, or else a new one. `None` if the server is full.
-    async fn try_lease(self: &Arc<Pool>) -> Result<Option<PooledConnection>, Error> {
+    async fn try_borrow(self: &Arc<Pool>) -> Result<Option<PooledConnection>, Error> {
         let closed = || Error::Unavailable("database is closed".into());
         let permit = self
             .permits
@@ -193,14 +242,13 @@ impl Pool {
                 break;
             };
             self.open.fetch_sub(1, Ordering::Relaxed);
-            let is_newest = idle.generation == self.generation.load(Ordering::Relaxed);
-            if !is_newest || !idle.primary_watch.is_current() {
+            if !self.is_current(&idle.backend) {
                 continue;
             }
             let was_used_recently =
                 idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
-            if was_used_recently || self.is_alive(&mut idle.connection).await {
-                return Ok(Some(self.lend(idle.connection, idle.primary_watch, permit)));
+            if was_used_recently || self.is_alive(&mut idle.backend.connection).await {
+                return Ok(Some(PooledConnection::new(self, idle.backend, permit)));
             }
             // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
@@ -215,10 +263,8 @@ impl Pool {
         self: Arc<Pool>,
         permit: OwnedSemaphorePermit,
     ) -> Result<Option<PooledConnection>, Error> {
-        let reason = match self.setup.connect().await {
-            Ok((connection, primary_watch)) => {
-                return Ok(Some(self.lend(connection, primary_watch, permit)));
-            }
+        let reason = match self.connect().await {
+            Ok(backend) => return Ok(Some(PooledConnection::new(&self, backend, permit))),
             Err(Error::Unavailable(reason)) if reason.contains(NO_FREE_CONNECTION) => reason,
             Err(failure) => return Err(failure),
         };
@@ -248,22 +294,77 @@ impl Pool {
         }
     }
 
-    fn lend(
-        self: &Arc<Pool>,
-        connection: PgConnection,
-        primary_watch: PrimaryWatch,
-        permit: OwnedSemaphorePermit,
-    ) -> PooledConnection {
-        self.open.fetch_add(1, Ordering::Relaxed);
-        PooledConnection {
-            connection: Some(connection),
+    async fn connect(&self) -> Result<Backend, Error> {
+        let (mut connection, primary_watch) = self.setup.connect().await?;
+        let process_id = primary_watch
+            .setup_step(Box::pin(backend_id(&mut connection)))
+            .await?;
+        Ok(Backend {
+            connection,
+            process_id,
             primary_watch,
-            pool: self.clone(),
-            _permit: permit,
-            deadline: Instant::now() + self.deadline,
             generation: self.generation.load(Ordering::Relaxed),
-            may_be_broken: false,
-            in_transaction: false,
+        })
+    }
+
+    fn is_current(&self, backend: &Backend) -> bool {
+        backend.generation == self.generation.load(Ordering::Relaxed)
+            && backend.primary_watch.is_current()
+    }
+
+    fn take_back(&self, backend: Backend, used_for: Duration) {
+        self.turn_time.record(used_for);
+        if self.is_current(&backend) && !self.closed.load(Ordering::Relaxed) {
+            let since = Instant::now();
+            self.idle.lock().push(IdleConnection { backend, since });
+        } else {
+            self.discard(backend);
+        }
+    }
+
+    fn discard(&self, _: Backend) {
+        self.open.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    /// Keeps `permit` until the backend has finished its statement, and then closes the connection, whose state is unknown.
+    /// Closing it at once would not stop a backend that waits for a lock or a standby.
+    fn abandon(
+        self: &Arc<Pool>,
+        mut backend: Backend,
+        permit: OwnedSemaphorePermit,
+        deadline: Instant,
+    ) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+            return self.discard(backend);
+        };
+        let pool = self.clone();
+        runtime.spawn(async move {
+            let has_stopped = async {
+                sleep_until(deadline.min(Instant::now() + CANCELLED_GRACE)).await;
+                while pool.is_active(backend.process_id).await {}
+            };
+            tokio::select! {
+                _ = backend.connection.ping() => {}
+                () = backend.primary_watch.superseded() => {}
+                () = has_stopped => {}
+            }
+            pool.discard(backend);
+            drop(permit);
+        });
+    }
+
+    /// Whether the server is reachable, and may still be running a statement in this process.
+    async fn is_active(&self, process_id: i32) -> bool {
+        if self.closed.load(Ordering::Relaxed) {
+            return false;
+        }
+        match self.activity().await {
+            Ok(activity) => activity.active_backends.contains(&process_id),
+            // A full server has answered. A silent pooler may be waiting for a primary that has vanished.
+            Err(Error::Unavailable(reason)) => {
+                reason.contains(NO_FREE_CONNECTION) && !reason.contains(POOL_SIZE_ADVICE)
+            }
+            Err(_) => false,
         }
     }
 
@@ -271,7 +372,7 @@ impl Pool {
     fn close_stale(&self) {
         let mut idle = self.idle.lock();
         let before = idle.len();
-        idle.retain(|idle| idle.primary_watch.is_current());
+        idle.retain(|idle| idle.backend.primary_watch.is_current());
         let closed = (before - idle.len()) as u32;
         self.open.fetch_sub(closed, Ordering::Relaxed);
     }
@@ -285,6 +386,7 @@ impl Pool {
             connections_open: open,
             in_use: open.saturating_sub(idle),
             waiting: self.waiting.load(Ordering::Relaxed),
+            turn_time: self.turn_time.mean(),
             problem: None,
         }
     }
@@ -295,7 +397,9 @@ impl Pool {
         let idle = std::mem::take(&mut *self.idle.lock());
         for idle in idle {
             // An unresponsive database must not block shutdown.
-            drop(tokio::time::timeout(Duration::from_secs(1), idle.connection.close()).await);
+            drop(
+                tokio::time::timeout(Duration::from_secs(1), idle.backend.connection.close()).await,
+            );
         }
     }
 }
@@ -306,183 +410,5 @@ async fn close_stale_periodically(pool: Weak<Pool>) {
         pool.close_stale();
         drop(pool);
         tokio::time::sleep(OLD_PRIMARY_INTERVAL).await;
-    }
-}
-
-/// A connection borrowed from the pool, which gets it back on drop.
-pub(crate) struct PooledConnection {
-    connection: Option<PgConnection>,
-    primary_watch: PrimaryWatch,
-    pool: Arc<Pool>,
-    _permit: OwnedSemaphorePermit,
-    deadline: Instant,
-    generation: u64,
-    /// Set while a statement runs, and after a failure that may have broken the connection.
-    may_be_broken: bool,
-    in_transaction: bool,
-}
-
-impl PooledConnection {
-    pub(super) fn connection(&mut self) -> &mut PgConnection {
-        self.connection
-            .as_mut()
-            .expect("only dropping takes the connection")
-    }
-
-    /// Runs a statement until the deadline or a failover. With `commits`, a missing response means that the outcome is unknown.
-    pub(super) async fn run_with_deadline<T>(
-        &mut self,
-        commits: bool,
-        run: impl AsyncFnOnce(&mut PgConnection) -> Result<T, sqlx::Error>,
-    ) -> Result<T, Error> {
-        self.may_be_broken = true;
-        let (began, extension) = (Instant::now(), self.pool.extension(STATEMENT_ROUND_TRIPS));
-        let (deadline, primary_watch) = (self.deadline + extension, self.primary_watch.clone());
-        let answer = tokio::select! {
-            biased;
-            answer = timeout_at(deadline, run(self.connection())) => answer.map_err(|_| NO_RESPONSE),
-            () = primary_watch.superseded() => Err(PRIMARY_CHANGED),
-        };
-        let result = match answer {
-            Ok(Ok(value)) => {
-                self.pool.setup.latency().record(began.elapsed());
-                self.deadline += began.elapsed().min(extension);
-                Ok(value)
-            }
-            Ok(Err(e)) => Err(if commits { commit_error(e) } else { error(e) }),
-            Err(reason) if commits => Err(Error::Unknown(reason.into())),
-            Err(reason) => Err(Error::Unavailable(reason.into())),
-        };
-        match &result {
-            // This includes a server that became read-only, because another host may be writable.
-            Err(Error::Unavailable(_) | Error::Unknown(_)) => {
-                self.pool.generation.fetch_add(1, Ordering::Relaxed);
-            }
-            _ => self.may_be_broken = false,
-        }
-        result.inspect_err(|failure| self.pool.record_failure(failure))
-    }
-
-    /// Executes a statement that does not commit, and returns the number of changed rows.
-    pub(crate) async fn execute(&mut self, statement: Statement<'_>) -> Result<u64, Error> {
-        let done = self
-            .run_with_deadline(false, async |c: &mut PgConnection| {
-                statement.execute(c).await
-            })
-            .await?;
-        Ok(done.rows_affected())
-    }
-
-    /// Runs several statements that have no parameters.
-    pub(crate) async fn script(&mut self, sql: AssertSqlSafe<String>) -> Result<(), Error> {
-        self.run_with_deadline(false, async |c: &mut PgConnection| {
-            sqlx::raw_sql(sql).execute(c).await
-        })
-        .await?;
-        Ok(())
-    }
-
-    pub(crate) async fn optional(
-        &mut self,
-        statement: Statement<'_>,
-    ) -> Result<Option<PgRow>, Error> {
-        self.run_with_deadline(false, async |c: &mut PgConnection| {
-            statement.fetch_optional(c).await
-        })
-        .await
-    }
-
-    /// Runs a statement that always returns a row.
-    pub(crate) async fn one(&mut self, statement: Statement<'_>) -> Result<PgRow, Error> {
-        let row = self.optional(statement).await?;
-        row.ok_or_else(|| Error::Corrupt("a query returned no row".into()))
-    }
-
-    pub(crate) async fn all(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.run_with_deadline(false, async |c: &mut PgConnection| {
-            statement.fetch_all(c).await
-        })
-        .await
-    }
-
-    pub(crate) async fn begin(&mut self) -> Result<(), Error> {
-        self.execute(sqlx::query("BEGIN")).await?;
-        self.in_transaction = true;
-        Ok(())
-    }
-
-    /// Starts a transaction that sees one state of the database.
-    pub(crate) async fn begin_snapshot(&mut self) -> Result<(), Error> {
-        self.execute(sqlx::query(
-            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
-        ))
-        .await?;
-        self.in_transaction = true;
-        Ok(())
-    }
-
-    async fn commit(&mut self) -> Result<(), Error> {
-        self.run_with_deadline(true, async |c: &mut PgConnection| {
-            sqlx::query("COMMIT").execute(c).await
-        })
-        .await?;
-        self.in_transaction = false;
-        Ok(())
-    }
-
-    /// Commits if `result` is `Ok`, and otherwise rolls back.
-    pub(crate) async fn end<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
-        match result {
-            Ok(value) => {
-                self.commit().await?;
-                Ok(value)
-            }
-            Err(failure) => {
-                if !self.may_be_broken && self.execute(sqlx::query("ROLLBACK")).await.is_ok() {
-                    self.in_transaction = false;
-                }
-                Err(failure)
-            }
-        }
-    }
-
-    /// Runs one statement as its own transaction. Returns `Unknown` if it fails but may have committed.
-    pub(crate) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.run_with_deadline(true, async |c: &mut PgConnection| {
-            statement.fetch_all(c).await
-        })
-        .await
-    }
-
-    /// Like `write`, but returns the number of changed rows.
-    pub(crate) async fn write_counted(&mut self, statement: Statement<'_>) -> Result<u64, Error> {
-        let done = self
-            .run_with_deadline(true, async |c: &mut PgConnection| {
-                statement.execute(c).await
-            })
-            .await?;
-        Ok(done.rows_affected())
-    }
-}
-
-impl Drop for PooledConnection {
-    fn drop(&mut self) {
-        let Some(connection) = self.connection.take() else {
-            return;
-        };
-        let reusable = !self.may_be_broken
-            && !self.in_transaction
-            && !self.pool.closed.load(Ordering::Relaxed);
-        if reusable && self.generation == self.pool.generation.load(Ordering::Relaxed) {
-            let (since, generation) = (Instant::now(), self.generation);
-            self.pool.idle.lock().push(IdleConnection {
-                connection,
-                primary_watch: self.primary_watch.clone(),
-                since,
-                generation,
-            });
-        } else {
-            self.pool.open.fetch_sub(1, Ordering::Relaxed);
-        }
     }
 }

@@ -13,8 +13,8 @@ use crate::backup_file::BackupFile;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, PoolState, Progress,
-    TableCount, Timestamp,
+    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState,
+    Progress, TableCount, Timestamp,
 };
 
 /// The number of pages that an online backup copies in one step.
@@ -99,6 +99,10 @@ impl Maintenance for Sqlite {
         .await
     }
 
+    async fn obstacle(&self) -> Result<Option<Obstacle>, Error> {
+        Ok(None)
+    }
+
     fn pools(&self) -> Vec<PoolState> {
         vec![
             PoolState {
@@ -107,6 +111,7 @@ impl Maintenance for Sqlite {
                 connections_open: 1,
                 in_use: u32::from(self.writer.waiting() > 0),
                 waiting: self.writer.waiting(),
+                turn_time: std::time::Duration::ZERO,
                 problem: None,
             },
             self.login.state("login"),

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use super::archive_commit::{WORDS_STEP_TEXTS, index_words};
 use super::error;
 use crate::heads::Heads;
+use crate::turn_time::TurnTime;
 use crate::{Error, PoolState};
 
 /// The capacity of the writer's queue, and of each reader pool's.
@@ -378,6 +379,7 @@ pub(crate) struct Readers {
     threads: Threads<ReadJob>,
     pub count: u32,
     busy: Arc<AtomicU32>,
+    turn_time: Arc<TurnTime>,
 }
 
 impl Readers {
@@ -418,6 +420,7 @@ impl Readers {
             threads,
             count,
             busy,
+            turn_time: Arc::default(),
         })
     }
 
@@ -434,9 +437,12 @@ impl Readers {
     async fn run_erased(&self, work: ReadWork) -> Result<Erased, Error> {
         let (answer, answered) = oneshot::channel();
         let deadline = self.threads.deadline;
+        let turn_time = self.turn_time.clone();
         self.threads.send(Box::new(move |connection| {
             if !answer.is_closed() {
+                let began = std::time::Instant::now();
                 let result = interruptible(connection, deadline, work);
+                turn_time.record(began.elapsed());
                 drop(answer.send(result));
             }
         }))?;
@@ -454,6 +460,7 @@ impl Readers {
             connections_open: self.count,
             in_use: self.busy.load(Ordering::Relaxed),
             waiting: self.threads.waiting.load(Ordering::Relaxed),
+            turn_time: self.turn_time.mean(),
             problem: None,
         }
     }

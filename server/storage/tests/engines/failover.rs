@@ -12,7 +12,7 @@ use crate::waiting::{TIMEOUT, until};
 use eider_storage::{Config, Error, Members, PostgresConfig, Run, Storage};
 
 /// A primary, its standby, and the address of both, the standby first.
-fn start_pair() -> (Postgres, Postgres, PostgresConfig) {
+pub fn start_pair() -> (Postgres, Postgres, PostgresConfig) {
     let primary = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     primary.database("eider").expect("creates");
     let standby = primary.synchronous_standby(free_port().expect("a port"));
@@ -24,7 +24,7 @@ fn start_pair() -> (Postgres, Postgres, PostgresConfig) {
     (primary, standby, PostgresConfig::new(url))
 }
 
-async fn open(config: &PostgresConfig) -> Arc<dyn Storage> {
+pub async fn open(config: &PostgresConfig) -> Arc<dyn Storage> {
     let config = Config::Postgres(config.clone());
     eider_storage::open(&config).await.expect("opens")
 }

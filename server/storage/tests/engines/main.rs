@@ -11,6 +11,7 @@ mod failures;
 mod hook_queue;
 mod members;
 mod outbox;
+mod overload;
 mod postgres;
 mod pubsub_queue;
 mod replica;

@@ -181,6 +181,7 @@ impl Writer {
             connections_open: self.connected.load(Ordering::Relaxed),
             in_use: u32::from(waiting > 0).min(self.connected.load(Ordering::Relaxed)),
             waiting,
+            turn_time: Duration::ZERO,
             problem: self.problem.lock().clone(),
         }
     }
