@@ -204,15 +204,18 @@ impl Hosts {
         if self.password.is_some() {
             return Ok(host.clone().password(secret));
         }
-        let mut servers = if secret == self.original_url {
+        let servers = if secret == self.original_url {
             // This reads the password file again.
             self.original.servers()?
         } else {
             let dsn = Dsn::parse(secret).map_err(|what| sqlx::Error::Configuration(what.into()))?;
             dsn.servers()?
         };
-        // Take the credentials from the URL's last server, and replace its address with that of `host`.
-        let Some(reread) = servers.pop() else {
+        // The password file can have a line for each server. If a new URL no longer names `host`, its last server stands in.
+        let same = servers
+            .iter()
+            .find(|server| address(server) == address(host));
+        let Some(reread) = same.or(servers.last()).cloned() else {
             return Ok(host.clone());
         };
         let mode = stricter(reread.get_ssl_mode(), host.get_ssl_mode());
