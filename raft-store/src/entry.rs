@@ -1,9 +1,7 @@
 //! The contents of a log entry: callers' writes (proposals), and at most one [`InternalCommand`], applied last.
 //!
-//! An *incarnation* identifies one run (process) of a member: it is the index of the entry that registered the run. For each live
-//! incarnation, the state keeps the results of recent proposals (its *result window*), so that a resent proposal is not applied
-//! twice. A key may be owned by an incarnation. When the owner is declared dead, the key is *orphaned* until `CleanUp` deletes
-//! it.
+//! The window of each live incarnation keeps a resent proposal from being applied twice. Orphaned keys stay until `CleanUp`
+//! deletes them.
 //!
 //! The encoding is `[format: u16][has command: u8][command, if any][count: varint][proposal]…`. Lease renewals are not written to
 //! the log.

@@ -1,7 +1,4 @@
 //! The errors that the store returns to its callers.
-//!
-//! A *proposal* is one caller's write or batch, submitted to the Raft log. The *founding record* is a row outside that log,
-//! shared by all members, that names their cluster.
 
 use crate::ids::{ClusterId, MemberId, ProposalId};
 use crate::state;

@@ -15,9 +15,8 @@
 //! remains leader: nothing is committed, but reads and leases continue. A leader whose disk hangs sends nothing,
 //! because its core waits for the disk, and is replaced as if it had crashed.
 //!
-//! A *proposal* is a caller's write, and `Waiters` tracks the callers that await a result. A *barred* member has lost
-//! acknowledged data. `Membership::voters` holds one set of voters, or two while they are being changed (joint consensus).
-//! *Successor* and *heir* mean the next leader here, and are unrelated to slots.
+//! `Waiters` tracks the callers that await a result. `Membership::voters` holds one set of voters, or two while they are being
+//! changed (joint consensus). *Successor* and *heir* mean the next leader here, and are unrelated to slots.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,16 +2,13 @@
 //! members must accept and refuse the same writes. They are therefore not configurable, but fixed by the *cluster format*, a
 //! version number in the replicated state. Only tests reduce them.
 //!
-//! A *proposal* is one caller's write or batch, an *entry* is one element of the Raft log, and a *record* is a stored key with
-//! its value. A *run* is one process of a member. Its *incarnation* identifies it, and its *window* holds the results of its
-//! recent proposals, so that a resent proposal is not applied twice. A *watch* reports changes of keys; `Resync` tells its reader
-//! that events were dropped.
+//! An *entry* is one element of the Raft log, and a *record* is a stored key with its value. A *watch* reports changes of keys;
+//! `Resync` tells its reader that events were dropped.
 //!
 //! A run's *lease* is its right to act. The run keeps renewing it at the leader, which may declare the run dead once the renewals
-//! stop. A run may agree to be declared dead before a whole lease has passed, after its *failure timeout*.
+//! stop.
 //!
-//! A *hello* is the first message on a connection. A connection's *outbox* is its write buffer. A connection carries *calls*,
-//! which are requests with a reply, and *channels*, which are named streams of frames.
+//! A connection's *outbox* is its write buffer. A connection carries *calls*, which are requests with a reply, and channels.
 
 use std::time::Duration;
 

@@ -8,9 +8,9 @@
 //!   segment repeats the state of the earlier segments, so that they can be deleted. That state is not in the header, because a
 //!   power cut can persist only one of two writes that share a sync.
 //! - A truncation is itself a record, so a crash cannot bring truncated entries back.
-//! - A purge is deferred. A segment's file is deleted when a *published* (durable) snapshot covers every entry ever written in it
-//!   and a later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and deleting
-//!   the entries at once could lose both them and the snapshot in a power cut.
+//! - A purge is deferred. A segment's file is deleted when a published snapshot covers every entry ever written in it and a later
+//!   segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and deleting the entries
+//!   at once could lose both them and the snapshot in a power cut.
 //! - A snapshot that the log does not reach, or conflicts with, resets the log to continue after it. At startup, the reset is
 //!   made durable before openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries
 //!   after the snapshot.

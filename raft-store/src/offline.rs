@@ -13,8 +13,7 @@
 //! The founding record is written last. After a power cut before that, the new directory is incomplete or not ready,
 //! and the next attempt needs another directory.
 //!
-//! The *founding record* is one row outside the Raft log that names the current cluster. An *incarnation* identifies one process
-//! of a member by the index of the entry that registered it. *Reserved* keys are the store's own, internal ones.
+//! *Reserved* keys are the store's own, internal ones.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

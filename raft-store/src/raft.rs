@@ -18,7 +18,7 @@
 //! - A leader that restarts keeps leading without an election, and may answer a read from before acknowledged writes
 //!   (`engine/engine_impl.rs:158`, `engine/handler/leader_handler/mod.rs:119`). `types::from_vote` prevents this by reading the
 //!   stored vote as uncommitted.
-//! - A leader that can send but not receive keeps its followers forever. `network` stops its appends (it goes *mute*).
+//! - A leader that can send but not receive keeps its followers forever. `network` stops its appends (it goes mute).
 //! - The log is purged before the snapshot that covers it is installed
 //!   (`engine/handler/following_handler/mod.rs:325`). `crate::log` defers the deletion.
 //! - openraft silently skips installing a snapshot that it already knows about (`update_snapshot` in the same file).

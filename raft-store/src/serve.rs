@@ -1,9 +1,8 @@
 //! Serves peers: provides this member's hello (the first message on a connection), checks theirs, and dispatches requests.
 //!
-//! A new process must *register* with the leader, which gives it an *incarnation*: a number that identifies this run. It names
-//! itself by a random *nonce*, so that a repeated registration is recognised. A *proposal* is a write or a batch, which a
-//! follower forwards to the leader. `formats` is the lowest and highest version of the cluster's data format that a build can
-//! read.
+//! A new process must *register* with the leader, which gives it an incarnation. The process names itself by a random nonce, so
+//! that a repeated registration is recognised. `formats` is the lowest and highest version of the cluster's data format that a
+//! build can read.
 
 use std::sync::{Arc, OnceLock, Weak};
 

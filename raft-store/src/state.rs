@@ -3,9 +3,8 @@
 //! Each change increments the revision, and a key's version is the revision of its last put. The log index could not serve as the
 //! version: one entry may write a key twice, and a write conditional on the first value would then overwrite the second.
 //!
-//! An *incarnation* identifies one process of a member. A key may have one as its *owner*. When the owner is declared dead, its
-//! keys are *orphaned*: they stay readable until later entries remove them. A *proposal* is a write or a batch. The *cluster
-//! format* is the version of the data format that all members use.
+//! Orphaned keys stay readable until later entries remove them. The *cluster format* is the version of the data format that all
+//! members use.
 
 mod apply;
 mod hash;

@@ -1,8 +1,6 @@
 //! The public handle of the store. Reads use the local state, and writes go through the proposer.
 //!
-//! A *run* is one process of a member, numbered by its incarnation. A *proposal* is one write or batch. The *founding record* is
-//! the row outside the Raft log that names the cluster. A key may have a run as its *owner*. When that run is declared dead, the
-//! key is *orphaned*: it stays readable until the store removes it.
+//! An orphaned key stays readable until the store removes it.
 
 use std::path::Path;
 use std::sync::Arc;

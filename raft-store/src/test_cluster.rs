@@ -5,7 +5,7 @@
 //!
 //! A write goes through those components as follows. It is registered in `Waiters` and pushed to the `Queue`. The `Proposer` task
 //! appends it to the log, or on a follower *forwards* it to the leader. Its result (*fate*) comes back through `Waiters`. Before
-//! a member can write, its `Registrar` task registers the run with the leader, which gives the run its number (*incarnation*).
+//! a member can write, its `Registrar` task registers the run with the leader, which gives the run its incarnation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

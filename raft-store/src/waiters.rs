@@ -1,16 +1,14 @@
 //! Tracks the callers that wait for the results of proposals (writes) made by this run, that is, by this process.
 //!
 //! Every member applies every entry, so a proposal's result is computed locally. Callers therefore read their own writes, and a
-//! lost reply does no harm. If a snapshot replaces the entry, the result is taken from the snapshot's *window*: the recent
-//! results that the state keeps for each run.
+//! lost reply does no harm. If a snapshot replaces the entry, the result is taken from the run's window in the snapshot.
 //!
 //! The window keeps a limited number of results. A new proposal is refused if its result would push out one that a caller still
 //! waits for (`window_forecast` predicts this). An abandoned proposal is remembered until its result is delivered, or until later
 //! proposals push it out of the window and it becomes `Stale`.
 //!
-//! A proposal is identified by its run's *incarnation*, the number assigned when the run registers, and by a sequence number. The
-//! window's *floor* is the lowest sequence number that it holds. To *resolve* an abandoned proposal is to ask for its result
-//! later.
+//! A proposal is identified by its run's incarnation and by a sequence number. The window's *floor* is the lowest sequence number
+//! that it holds. To *resolve* an abandoned proposal is to ask for its result later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

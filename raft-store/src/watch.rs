@@ -3,8 +3,7 @@
 //! Events are published after readers can see them in the state, so a watcher that receives `Resync{at}` finds at least
 //! revision `at` when it scans.
 //!
-//! A key can have an *owner*: a run, identified by its `Incarnation`. When that run is declared dead, its keys read as *orphaned*
-//! until they are removed.
+//! When a run is declared dead, its keys read as orphaned until they are removed.
 
 use crate::ids::{Incarnation, Revision};
 use crate::limits::{RECENT_EVENTS_BYTES, WATCH_BACKLOG_BYTES, WATCHES};

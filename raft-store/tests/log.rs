@@ -1,10 +1,9 @@
 //! Tests what the log stores and refuses on a simulated disk. `damage` tests corruption.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. The settings `small()` have 8
-//! KiB segments, 1 KiB frames, and a 500-byte cache for the newest entries (the *tail*).
+//! The settings `small()` have 8 KiB segments, 1 KiB frames, and a 500-byte cache for the newest entries.
 //!
-//! A snapshot is *published* once it is durable. A purge only hides entries, and is not stored; their files are deleted when a
-//! published snapshot covers them. A truncation removes the newest entries, from the given index on.
+//! A purge only hides entries, and is not stored; their files are deleted when a published snapshot covers them. A truncation
+//! removes the newest entries, from the given index on.
 //!
 //! The helpers take `id(term, index)`, `entry(term, index, bytes)` and `append_all(term, indexes, bytes)`. `outcome()` returns a
 //! slot for a call's result, and the callback that fills it.

@@ -7,8 +7,7 @@
 //! The commit index is checked separately, because saving it causes no write of its own: it reaches the disk with the next call.
 //! The log must therefore come back with the index that was current at the last acknowledged call, or with a later one.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. A *seal* marks the last frame
-//! as complete. Writes are queued until the test runs `jobs`. A snapshot is *published* once it is durable.
+//! A *seal* marks the last frame as complete. Writes are queued until the test runs `jobs`.
 
 #[path = "support/model.rs"]
 mod model;

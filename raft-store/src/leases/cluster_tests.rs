@@ -1,9 +1,8 @@
 //! Leases in a cluster: no run (member process) holds its lease after others have declared it dead.
 //!
-//! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. A run can agree to
-//! be declared dead sooner, after its *failure timeout*. If its renewals are that late, its lease is at first only `Suspended`:
-//! the run must not use it, but holds it again if a renewal is granted within the normal lease time. Otherwise it is `Lost` for
-//! good.
+//! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. If a run has a
+//! failure timeout and its renewals are that late, its lease is at first only `Suspended`: the run must not use it, but holds it
+//! again if a renewal is granted within the normal lease time. Otherwise it is `Lost` for good.
 //!
 //! `Fabric` is the simulated network, and closing a member's `gate` pauses it like SIGSTOP. `members[0]` has id 1, and is the
 //! first leader. The flag in `put(key, flag, timeout)` makes the writing run the key's owner. Tests that loop over `wait` inject

@@ -1,11 +1,11 @@
 //! Derives the state of this run's lease from its granted renewals. Does no I/O; times come from the member's clock.
 //!
-//! A *run* is one process of a member. The leader counts a lease from when it receives a renewal. The run cannot know that time,
-//! so it counts from the sending, which is earlier. It also subtracts a margin for clock drift, and may therefore use its lease
-//! for `LEASE - LEASE_MARGIN` (5.5 s) after sending a renewal.
+//! The leader counts a lease from when it receives a renewal. The run cannot know that time, so it counts from the sending, which
+//! is earlier. It also subtracts a margin for clock drift, and may therefore use its lease for `LEASE - LEASE_MARGIN` (5.5 s)
+//! after sending a renewal.
 //!
-//! A run may agree to be declared dead sooner, after its *failure timeout*. It must then stop using the lease `SUSPEND_EARLY`
-//! (1 s) before that timeout expires. For the rest of the 5.5 s, the lease is *suspended*, and a grant can still restore it.
+//! A run with a failure timeout must stop using the lease `SUSPEND_EARLY` (1 s) before that timeout expires. For the rest of the
+//! 5.5 s, the lease is *suspended*, and a grant can still restore it.
 
 use std::time::Duration;
 

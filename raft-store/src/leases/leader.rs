@@ -1,11 +1,11 @@
 //! The leader's lease duties: granting renewals, declaring silent runs (member processes) dead, and removing their keys.
 //!
-//! A *lease* is a run's right to serve, which it must keep renewing with the leader. An `Incarnation` identifies a run by the
-//! index of the log entry that registered it. The `ledger` records when each run last renewed, and decides when it has been
-//! silent for too long. That is after a whole lease or, if the run has announced a shorter *failure timeout*, after that time.
+//! A *lease* is a run's right to serve, which it must keep renewing with the leader. The `ledger` records when each run last
+//! renewed, and decides when it has been silent for too long. That is after a whole lease or, if the run has announced a shorter
+//! failure timeout, after that time.
 //!
 //! The leader then *condemns* the run, which means that it refuses its renewals, and proposes a log entry that declares it dead.
-//! The keys that a dead run owned are *orphaned*, and further entries remove them.
+//! Further entries remove its orphaned keys.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

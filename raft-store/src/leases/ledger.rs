@@ -1,6 +1,5 @@
-//! The leader's record of when each run (one process of a member) last renewed its lease, and which runs may be declared dead.
-//! Does no I/O. All times are on the leader's clock. `LEASE` is 6 s, `LEASE_MARGIN` 0.5 s and `SUSPEND_EARLY` 1 s. A run may
-//! announce a *failure timeout*, by which it agrees to be declared dead sooner than after a whole lease.
+//! The leader's record of when each run last renewed its lease, and which runs may be declared dead. Does no I/O. All times are
+//! on the leader's clock. `LEASE` is 6 s, `LEASE_MARGIN` 0.5 s and `SUSPEND_EARLY` 1 s.
 //!
 //! A run must have stopped using its lease before any leader declares it dead. The run uses the lease for `LEASE - LEASE_MARGIN`
 //! (5.5 s), counted from when it sent the last renewal that was granted. A leader waits for `LEASE + LEASE_MARGIN` (6.5 s),

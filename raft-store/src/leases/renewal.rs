@@ -6,8 +6,8 @@
 //! After sending a renewal, the loop schedules another one after `SHORT_INTERVAL`. Only a quick grant postpones that to the
 //! normal interval. A change of the leader causes a renewal at once.
 //!
-//! A run with a *failure timeout* has agreed to be declared dead sooner than usual. It *suspends* its lease, which means that
-//! it stops relying on it, if no grant has come by `SUSPEND_EARLY` before that timeout.
+//! A run with a failure timeout *suspends* its lease, which means that it stops relying on it, if no grant has come by
+//! `SUSPEND_EARLY` before that timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,10 +1,9 @@
 //! Runs a holder against the leaders' ledgers over many schedules: a run must stop relying on its lease before it is declared
 //! dead. Consensus is modelled by its guarantees: who leads, when a quorum answered, and which entries survive.
 //!
-//! A *run* is one process of a member. `Holder` is its own view of its lease, and a `Ledger` is a leader's record of renewals. A
-//! renewal passes through the events `Send`, `Arrive`, `Answer` and `Granted`, with random delays. Each leader also checks its
-//! ledger four times a second, and proposes the run's death if the lease has expired. A run can announce a *failure timeout*, by
-//! which it agrees to be declared dead sooner than after a whole lease.
+//! `Holder` is a run's own view of its lease, and a `Ledger` is a leader's record of renewals. A renewal passes through the
+//! events `Send`, `Arrive`, `Answer` and `Granted`, with random delays. Each leader also checks its ledger four times a second,
+//! and proposes the run's death if the lease has expired.
 //!
 //! Events are scheduled in real time, in microseconds, but the holder and the ledgers see only their own `SkewedClock`. A term is
 //! an index into `World::terms`. The ledgers get that index plus 1, because a new `Ledger` is in term 0 already.

@@ -5,8 +5,7 @@
 //! connection and reports that immediately; the last frames may or may not have arrived. Frames share buffers, so neither sending
 //! nor reading needs an allocation, a system call or a task wake-up per frame.
 //!
-//! An `Incarnation` identifies a run, and increases with each restart. A peer's *floor* is its oldest run that may still be
-//! alive.
+//! A peer's *floor* is its oldest run that may still be alive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -9,9 +9,7 @@
 //! replies. `Control::Open` assigns a number to a name. `Control::Credit` allows the other side to send more bytes on a channel,
 //! so that a slow reader blocks only its own channel. Received frames wait in the channel's *inbox*.
 //!
-//! A *run* is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive,
-//! and the channel frames of older runs are dropped. The *hello* is the first message on a connection, and identifies its sender.
-//! It is repeated when its contents change.
+//! Channel frames from runs below the peer's floor are dropped. The hello is repeated when its contents change.
 
 use std::collections::BTreeMap;
 use std::io;

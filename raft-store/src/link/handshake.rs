@@ -1,6 +1,6 @@
 //! The hello exchange on a new stream, and admission of the peer.
 //!
-//! The *hello* is each side's first message. It names the member and, by a random nonce, its current process (its *run*).
+//! The hello names the member and, by a random nonce, its current run.
 
 use std::io;
 use std::sync::Arc;

@@ -1,16 +1,15 @@
 //! Accepts, dials and closes a member's connections. There is one per peer and [`ConnectionClass`].
 //!
 //! A *class* is a kind of data with its own connection, so that it cannot delay the others: `Raft` for consensus, `Calls` for the
-//! store's other requests, `Snapshot`, and `Traffic` for the application's channels. A *channel* is a named stream of frames
-//! within a `Calls` or `Traffic` connection. It carries data once both members have opened it.
+//! store's other requests, `Snapshot`, and `Traffic` for the application's channels. A channel uses a `Calls` or `Traffic`
+//! connection. It carries data once both members have opened it.
 //!
 //! Each peer has a task that dials it, the *dialler* (`dial.rs`). A caller that needs a connection calls `Peer::want`, and waits
 //! on `Peer::changed`. The dialler keeps trying while the guard from `want` lives. Members that are registered in the replicated
 //! state always get a `Raft` and a `Calls` connection. Any other peer is forgotten when it has no connection and nobody holds it.
 //!
-//! The *hello* is each side's first message on a connection, and identifies its sender. It is sent again when it changes. A *run*
-//! is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive. Channels
-//! from older runs are closed, and their unread frames are dropped.
+//! The hello is sent again when it changes. Channels from runs below the peer's floor are closed, and their unread frames are
+//! dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,7 +1,6 @@
 //! Requests and replies between members. All are safe to repeat and to deliver late.
 //!
-//! A `Vote` is a term and a candidate; in a leader's requests it identifies that leader. A *proposal* is a caller's write or
-//! batch. Each process of a member *registers* in the log, and the index of that entry is its `Incarnation`.
+//! A `Vote` is a term and a candidate; in a leader's requests it identifies that leader.
 
 use bytes::Bytes;
 

@@ -1,10 +1,10 @@
 //! The write buffer of a connection. Senders append frames, and one writer task takes all of them at once.
 //!
-//! The connection carries the store's own requests, replies and control messages, and also *channels*, the application's named
-//! streams of frames. Three limits apply to the frames that the writer has not taken yet. Channel frames must wait at
-//! `OUTBOX_CHANNELS_BYTES` (256 KiB), and requests only at `OUTBOX_BYTES` (1 MiB), so that busy channels leave room for requests.
-//! Replies and control messages never wait. A peer that does not read them could therefore fill the buffer without limit, so the
-//! connection's reader closes the connection above `OUTBOX_CEILING_BYTES` (8 MiB).
+//! The connection carries the store's own requests, replies and control messages, and also the application's channels. Three
+//! limits apply to the frames that the writer has not taken yet. Channel frames must wait at `OUTBOX_CHANNELS_BYTES` (256 KiB),
+//! and requests only at `OUTBOX_BYTES` (1 MiB), so that busy channels leave room for requests. Replies and control messages never
+//! wait. A peer that does not read them could therefore fill the buffer without limit, so the connection's reader closes the
+//! connection above `OUTBOX_CEILING_BYTES` (8 MiB).
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;

@@ -1,7 +1,7 @@
 //! Per-peer connection state: at most one connection of each class, and the attempts to dial them.
 //!
-//! A *run* is one process of the peer. Each connection starts with a *hello* message, whose random nonce identifies the run.
-//! Dials are *crossed* if both sides dial at once. An *incarnation* is a run's number, which increases with each restart.
+//! Each connection starts with a hello, whose random nonce identifies the peer's run. Dials are *crossed* if both sides dial at
+//! once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

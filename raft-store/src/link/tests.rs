@@ -1,7 +1,7 @@
 //! Links of several members over the simulated network.
 //!
 //! A link sends requests to other members. It keeps two connections to each, one for Raft and one for other calls. Each starts
-//! with a *hello*, whose nonce identifies the sender's process.
+//! with a hello, whose nonce identifies the sender's process.
 
 mod channels;
 mod faults;

@@ -1,8 +1,7 @@
 //! Fuzzes recovery with damaged files, and with damaged records in frames whose checksums are valid.
 //!
-//! The log is stored in files (segments) of checksummed frames. The body of a `Batch` frame is a list of records, such as votes
-//! and entries. A frame's checksum covers the *nonce*, a random value in the segment's header. Each batch also has a sequence
-//! number and a *chain* value, a hash that links it to the previous batch.
+//! The body of a `Batch` frame is a list of records, such as votes and entries. A frame's checksum covers the segment's nonce.
+//! Each batch also has a sequence number and a *chain* value, a hash that links it to the previous batch.
 //!
 //! Random damage to a file hardly ever gets past these checks. `fuzz_log_records` therefore mutates only the bodies, and builds
 //! valid frames around them, so that the damage reaches the code that reads records.

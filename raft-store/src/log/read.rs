@@ -1,8 +1,7 @@
 //! Reads log entries from memory or from disk.
 //!
-//! The newest entries are cached in memory, in the *tail*. On disk, entries are stored in checksummed blocks (*frames*) in the
-//! log's files (*segments*). A sparse index of *marks* gives the segment and the file offset of some entries. A read from disk
-//! starts at the last mark at or before the wanted entry, and scans the frames from there.
+//! The newest entries are read from the tail. A sparse index of *marks* gives the segment and the file offset of some entries. A
+//! read from disk starts at the last mark at or before the wanted entry, and scans the frames from there.
 //!
 //! A read proceeds in steps, from one mark to the next and finally into the tail. The log's state is unlocked during disk I/O, so
 //! the log can change between two steps. `State::truncations` counts how often the log has been truncated or reset. If that count

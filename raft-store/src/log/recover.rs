@@ -1,9 +1,8 @@
 //! Replays the Raft log at startup, and distinguishes a torn final write from corruption.
 //!
-//! The log is stored in files (*segments*). A *spare* is a preallocated segment without frames. A *frame* is one synced write,
-//! and contains a sequence number and a hash of its predecessor (the *chain*). A frame of the kind *batch* holds *records*, each
-//! of which changes the log's state: for example, it adds entries or stores a vote. Replaying the records rebuilds that state,
-//! and with it the *tail*, which caches the newest entries, and the *marks*, a sparse index of frames.
+//! A *spare* is a preallocated segment without frames. Each frame contains a sequence number and a hash of its predecessor (the
+//! *chain*). A frame of the kind *batch* holds *records*, each of which changes the log's state: for example, it adds entries or
+//! stores a vote. Replaying the records rebuilds that state, and with it the tail and the marks.
 //!
 //! After the first bad frame the rest of the log is searched for a valid frame. Each batch is synced before the next frame is
 //! written. So if there is a later frame, the bad one was once durable: the log is damaged, and startup fails with the file and

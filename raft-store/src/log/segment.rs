@@ -1,4 +1,4 @@
-//! Segments, the fixed-size files of the log: their names, headers and layout. Checksummed blocks (*frames*) follow the header.
+//! Segments, the fixed-size files of the log: their names, headers and layout. Frames follow the header.
 //!
 //! A segment is allocated, zero-filled, given its header and synced under a temporary name, and only then renamed. A segment file
 //! without a valid header is therefore corrupt, and never merely incomplete.

@@ -1,10 +1,8 @@
 //! State shared by callers and the log's jobs, behind one lock that is never held during I/O.
 //!
-//! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its files (segments). A
-//! snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
+//! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its segments.
 //!
-//! The writer stores the queued operations in *frames*: checksummed blocks that are each written and synced at once. A *reset*
-//! discards all entries, so that the log continues after a snapshot.
+//! The writer stores the queued operations in frames. A *reset* discards all entries, so that the log continues after a snapshot.
 
 use super::reader::ReadRequest;
 use super::segment::{ReadableSegment, Segment};

@@ -1,10 +1,9 @@
 //! Finds entries of the Raft log. `Tail` caches the newest entries and knows the ids of all, and `Marks` says where to start
 //! reading an older entry from disk.
 //!
-//! On disk, the log is a series of files called *segments*. A segment holds *frames*, each of which is one write with any
-//! number of entries. A *truncation* discards the newest entries, and a *purge* discards the oldest, which a snapshot has
-//! replaced. Frames are only appended, so truncated entries stay in their segment, and their replacements follow with the same
-//! indexes.
+//! A frame can hold any number of entries. A *truncation* discards the newest entries, and a *purge* discards the oldest, which a
+//! snapshot has replaced. Frames are only appended, so truncated entries stay in their segment, and their replacements follow
+//! with the same indexes.
 
 use super::{Entry, LogId};
 use std::collections::VecDeque;

@@ -1,8 +1,7 @@
 //! The job that writes the log. It writes the queued operations as one frame, syncs it, and runs their callbacks.
 //!
-//! A *segment* is one file of the log, and the *spare* is the preallocated next one. A *mark* is a frame's position in the
-//! sparse index that reads use. A *frame* is a checksummed block that contains a hash of its predecessor (the *chain*). A *seal*
-//! is an empty frame that proves to recovery that the frame before it was durable.
+//! The *spare* is the preallocated next segment. Each frame contains a hash of its predecessor (the *chain*). A *seal* is an
+//! empty frame that proves to recovery that the frame before it was durable.
 
 use super::batch::{self, Batch};
 use super::frame::{self, Chain, Kind, Record, frame_bytes};

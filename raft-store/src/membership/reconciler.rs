@@ -1,12 +1,11 @@
 //! The leader's task that changes the Raft membership. It makes one change at a time, and only after a quorum has confirmed that
 //! this member still leads.
 //!
-//! The *Raft membership* lists the *voters*, and the *learners*, which get the log but do not vote. Separately, each member is
-//! *registered* in the replicated state: its *row* there names its latest *run* (one process, identified by an incarnation).
+//! The *Raft membership* lists the voters and the learners. Separately, each member is *registered* in the replicated state: its
+//! *row* there names its latest run.
 //!
 //! Each *pass* collects an `Observation` and turns it into a *view*, which is what the leader knows about all members. From the
-//! view, `next_step` derives the one change to make, called a *step*. A member is *steady* while it responds and is caught up,
-//! and *barred* if it has lost acknowledged data.
+//! view, `next_step` derives the one change to make, called a *step*. A member is *steady* while it responds and is caught up.
 //!
 //! In openraft, a voter change is two entries within one call that has no deadline. The first entry creates a *joint
 //! configuration* of the old and the new voters, which remains if the leader fails before the second. Each change therefore runs

@@ -3,8 +3,7 @@
 //! The view is the input for membership changes. An observation shows only one moment, so the builder adds how long each
 //! condition has lasted. A new term discards that history, because this member may not have led in between.
 //!
-//! A member is *steady* while it responds and is caught up, and *barred* if it lost acknowledged data. `rows` are the members'
-//! registrations in the replicated state.
+//! A member is *steady* while it responds and is caught up. `rows` are the members' registrations in the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

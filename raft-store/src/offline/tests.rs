@@ -1,6 +1,4 @@
 //! Tests which parts of the old state a recovered cluster discards.
-//!
-//! An incarnation identifies one process of a member. The keys that it owns become *orphaned* when it is declared dead.
 
 use super::*;
 use crate::limits::Limits;

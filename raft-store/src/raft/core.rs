@@ -5,8 +5,7 @@
 //! appends while too many entries wait to be applied. The `ReadGate` blocks local reads until the entries found at startup are
 //! applied, so that no read returns an older state than before the restart.
 //!
-//! This crate, and not openraft, decides when to hold elections and writes the snapshots. A snapshot is *published* once it is
-//! durable under its final name.
+//! This crate, and not openraft, decides when to hold elections and writes the snapshots.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -8,8 +8,7 @@
 //! While the local log is full, appends reach the core without their entries, so that they still count as heartbeats. The reply
 //! is delayed briefly, because the leader retries immediately.
 //!
-//! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader. A *barred* member
-//! has lost acknowledged data. `Reply::Unfit` is the general refusal of a request.
+//! `Reply::Unfit` is the general refusal of a request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

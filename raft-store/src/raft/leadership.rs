@@ -1,8 +1,8 @@
 //! Tracks the leader, and provides the core operations for elections and leadership transfer.
 //!
 //! The *core* is openraft's main task, and `Core` is this crate's handle to it. `peers()` holds what this member knows about the
-//! others, such as when each last answered. A *vote* is a term and a candidate. It is *committed* once a quorum has granted it,
-//! and then identifies a leader. Paths such as `engine/engine_impl.rs` below are in openraft's source.
+//! others, such as when each last answered. A vote is *committed* once a quorum has granted it, and then identifies a leader.
+//! Paths such as `engine/engine_impl.rs` below are in openraft's source.
 //!
 //! In a *leadership transfer*, the leader chooses the next leader, the *target*. Voters normally refuse other candidates for a
 //! while after they have heard from their leader, which is the leader's *lease*. To end that early, the leader and the other

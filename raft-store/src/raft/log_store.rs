@@ -11,8 +11,8 @@
 //! - A replication stream reads nothing once the log has been truncated. Otherwise a deposed leader could send the next leader's
 //!   entries under its own vote, and a follower would append them to entries that do not match.
 //!
-//! A *frame* is the block that the log writes and syncs at once. A *replication stream* is openraft's task that sends entries to
-//! one peer. Paths such as `replication/mod.rs` are in openraft's source.
+//! A *replication stream* is openraft's task that sends entries to one peer. Paths such as `replication/mod.rs` are in openraft's
+//! source.
 
 use std::fmt::Debug;
 use std::io;

@@ -3,8 +3,7 @@
 //!
 //! `apply` and the swap of an installed snapshot catch panics: openraft notices a dead state machine only at its next command.
 //!
-//! A snapshot is *published* once it is durable under its final name. The `Hub` delivers changes to watches, and `Pacing` delays
-//! appends while too many entries wait to be applied.
+//! The `Hub` delivers changes to watches, and `Pacing` delays appends while too many entries wait to be applied.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

@@ -7,8 +7,7 @@
 //! - A leader without a quorum's response for one second goes *mute*: it sends pings instead of appends, even for reads. Unlike
 //!   appends, pings do not keep followers from electing another leader. It resumes once a quorum answers the pings.
 //!
-//! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader.
-//! `promises` records the votes and entries that each peer has acknowledged. A peer that has lost such data is *barred*, and is
+//! `promises` records the votes and entries that each peer has acknowledged. A peer that has lost such data is barred, and is
 //! sent nothing more. `peers.wait` converts a duration to the member's clock, which differs only in simulations.
 
 use std::future::Future;

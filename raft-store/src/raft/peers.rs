@@ -1,10 +1,9 @@
 //! A leader's state for each peer: its last response, matching log index and append budget, and whether it is barred (excluded
 //! because it lost acknowledged data). Also records when this member last heard from a leader.
 //!
-//! A *vote* is a term and a candidate, and identifies a leader. A *replication stream* is openraft's task that sends entries to
-//! one peer, in requests called *appends*. A *pong* is the reply to a ping, or to a snapshot request: it shows that the peer
-//! responds, but acknowledges nothing. A *quorum* is a majority of the voters. While the voters change (a joint configuration),
-//! it is a majority of both the old and the new ones.
+//! A *replication stream* is openraft's task that sends entries to one peer, in requests called *appends*. A *pong* is the reply
+//! to a ping, or to a snapshot request: it shows that the peer responds, but acknowledges nothing. A *quorum* is a majority of
+//! the voters. While the voters change (a joint configuration), it is a majority of both the old and the new ones.
 //!
 //! The leader draws three conclusions from the responses. `has_quorum` decides whether it accepts writes and reads, and depends
 //! on when replies to appends arrived. Leases need the stricter *quorum clock*, because a reply may have been delayed: it is the

@@ -2,7 +2,7 @@
 //! reports less in its hello message has lost data, or was started from an old copy of its disk.
 //!
 //! openraft would simply refill such a log (`progress/entry/mod.rs:150`), although a majority may have depended on the lost
-//! entries. Instead the member is *barred*: all traffic with it is blocked, and it can return only as a new member. At first only
+//! entries. Instead the member is barred: all traffic with it is blocked, and it can return only as a new member. At first only
 //! the member that detected the loss knows of the bar. Once the run is dead, the leader removes the member permanently.
 //!
 //! A single hello may be a delayed one from an earlier run, so only a repeated one bars a member. A run that has passed the check

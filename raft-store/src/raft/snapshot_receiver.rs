@@ -6,7 +6,7 @@
 //!
 //! A transfer consists of an offer, the chunks, and a request to install. Its `id` is the snapshot's hash. The reply
 //! `SnapshotHave` tells the sender at which offset to continue, and `SnapshotInstalled` ends the transfer. Each request carries
-//! the sender's *vote*, which is openraft's name for a term together with its leader.
+//! the sender's vote.
 //!
 //! To *publish* a snapshot is to make its file durable under its final name, so that the next start loads it. Only the newest
 //! snapshot is published, whether this member has received it or built it from its own state.

@@ -1,10 +1,10 @@
-//! Sends the newest durable (*published*) snapshot to a peer that needs purged entries. The transfer is resumable and
-//! rate-limited, and is retried until it succeeds or openraft cancels it.
+//! Sends the newest published snapshot to a peer that needs purged entries. The transfer is resumable and rate-limited, and is
+//! retried until it succeeds or openraft cancels it.
 //!
 //! openraft sets no timeout and retries immediately, so failures are handled here, by waiting and repeating the offer. openraft
 //! sends the peer no heartbeats meanwhile. Snapshot messages replace them, and their replies count as contact with the peer.
 //!
-//! A leader that has lost its quorum is *mute*: it sends pings instead. Unlike snapshot messages, pings do not keep the peer from
+//! A leader that has lost its quorum is mute, and sends pings instead. Unlike snapshot messages, pings do not keep the peer from
 //! electing another leader. The transfer resumes once a quorum responds again.
 //!
 //! The transfer is part of openraft's replication task (*stream*) for the peer. A leader stops itself if a stream is inactive for

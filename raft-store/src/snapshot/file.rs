@@ -5,8 +5,7 @@
 //! order: head, meta, members, tombstones, windows each with its results, records, orphaned owners.
 //!
 //! The numbers are sizes in bytes, and an item's length is a varint. The *head* summarises the state, and *meta* is the caller's
-//! opaque metadata. A *tombstone* is the id of a removed member. A *window* holds the recent write results of one member process.
-//! A *record* is a key with its value, and an *orphaned owner* is a dead process that still owns keys.
+//! opaque metadata. An *orphaned owner* is a dead process that still owns keys.
 
 use crate::codec::{self, Reader, Writer};
 use crate::entry;

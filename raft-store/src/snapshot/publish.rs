@@ -1,4 +1,4 @@
-//! The snapshot directory. A snapshot is *published* by syncing its temporary file, renaming it and syncing the directory.
+//! The snapshot directory. A snapshot is published by syncing its temporary file, renaming it and syncing the directory.
 //!
 //! A file is named after the index of its last applied entry, in hexadecimal, so the newest sorts last. Publishing a snapshot
 //! deletes the previous one. An older snapshot that finishes after a newer one is discarded.

@@ -1,8 +1,6 @@
 //! Applies a log entry to the state: first its proposals (writes) in order, then its [`InternalCommand`], if any.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals, to detect resends. A key may have a run as its *owner*. The keys of a dead run are
-//! *orphaned*: they stay readable until `CleanUp` commands remove them.
+//! Orphaned keys stay readable until `CleanUp` commands remove them.
 
 use super::map::Map;
 use super::members::{Member, Registered};

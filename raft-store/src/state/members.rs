@@ -1,8 +1,7 @@
 //! The registered members with their latest runs (processes), and the ids of permanently removed members (tombstones).
 //!
-//! A run is identified by its *incarnation*: the index of the entry that registered it. Its registration carries a random
-//! *nonce*, by which a repeated request is recognised. It also names the member's `latest` incarnation that the run knows of, so
-//! that a delayed request cannot end a later run.
+//! A run's registration carries a random *nonce*, by which a repeated request is recognised. It also names the member's `latest`
+//! incarnation that the run knows of, so that a delayed request cannot end a later run.
 
 use super::hash::Item;
 use crate::codec::{self, Reader, Writer};

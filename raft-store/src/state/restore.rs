@@ -1,8 +1,6 @@
 //! Exposes the parts of a state for snapshots, and rebuilds a validated state from them.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals (writes), from the sequence number `floor` on. A key may have a run as its *owner*.
-//! The keys of a dead run are *orphaned* until they are removed, in key order. A *tombstone* is the id of a removed member.
+//! A run's window has its results from the sequence number `floor` on. Orphaned keys are removed in key order.
 
 use super::State;
 use super::members::Member;

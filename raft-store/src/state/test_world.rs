@@ -1,7 +1,4 @@
 //! Random entries as members would make them: registrations, proposals with repetitions, deaths, clean-ups, removals.
-//!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it.
-//! A *proposal* is a write or a batch. The keys of a dead run are *orphaned*.
 
 use super::test_random::Random;
 use super::{Applied, State};

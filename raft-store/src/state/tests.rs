@@ -1,8 +1,6 @@
 //! The state against a plain model of it, and its properties one by one.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals (writes), and older ones are `Stale`. The keys of a dead run are
-//! *orphaned*.
+//! Proposals that are older than their run's window are `Stale`.
 //!
 //! The helpers take `register(state, entry index, member, nonce)` and `proposal(incarnation, sequence, lowest_unanswered, op)`.
 //! The nonce is a process's random id, and results below `lowest_unanswered` are dropped. `small_limits()` allows 5 members,

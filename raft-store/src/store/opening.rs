@@ -1,9 +1,7 @@
 //! Opens a store: recovers its data, and then starts the peer connections, the Raft core and the background tasks.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. The *identity*
-//! is a file with the member's id, whether a log was ever opened here (`begun`), and the cluster that it chose to found or join.
-//! The *link* is this member's connections to all peers, each of which starts with a *hello* message. A *run* is one process of a
-//! member. It registers with the leader under a random *nonce*, and is given a number, its *incarnation*.
+//! The *identity* is a file with the member's id, whether a log was ever opened here (`begun`), and the cluster that it chose to
+//! found or join. A run registers with the leader under a random nonce, and is given its incarnation.
 //!
 //! The components are built around the `Core`, which runs Raft. The `Server` answers peers, and passes their Raft requests to the
 //! core through the `Inbox`. Writes wait in the `Queue` until the `Proposer` appends them to the log or forwards them to the

@@ -1,8 +1,7 @@
 //! Fuzzes all input read before or during authentication, and the credentials file. Nothing may panic or be misread.
 //!
-//! To join, both sides send a *proof* that they know the join secret: an HMAC over the connection's TLS exporter value
-//! (`EXPORTED`). The joiner then requests a certificate. An answer starts with 0 for success, or 1 and a reason. The *sealed*
-//! authority is the CA, encrypted with the secret.
+//! To join, both sides send a proof over the connection's TLS exporter value (`EXPORTED`). The joiner then requests a
+//! certificate. An answer starts with 0 for success, or 1 and a reason.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::runtime::Builder;

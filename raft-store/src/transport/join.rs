@@ -3,7 +3,7 @@
 //! A message is a two-byte length and a body of at most 4 KiB. A joiner sends a *proof* for each of its one or two secrets: an
 //! HMAC over the connection's TLS exporter value. The member answers with its own proof or a refusal. Neither trusts the other
 //! before that. A renewal skips the proofs. Next comes a request (PKCS #10). Its answer is the byte 0, the CA's certificate and
-//! the new certificate, or else the byte 1 and a reason. The *registry* is the transport's access to the replicated store.
+//! the new certificate, or else the byte 1 and a reason.
 //!
 //! The request must be for the key that opened the TLS connection, and the registry permanently binds each member id to one key. A
 //! joiner therefore cannot get a certificate for another member's id.
@@ -230,7 +230,7 @@ impl CertificateIssuer<'_> {
         }
         let not_now = |_| Refusal::NotNow;
         let sealed = registry.authority().map_err(not_now)?;
-        // The store holds the CA and its private key *sealed*: encrypted with a join secret.
+        // The store holds the CA and its private key sealed with a join secret.
         let (sealed, _) = sealed.ok_or(Refusal::NotNow)?;
         let opened = authority::open(&sealed, self.secrets).map_err(|error| {
             tracing::warn!(%error, "this member cannot sign certificates");

@@ -4,8 +4,7 @@
 //! it connects to. Unauthenticated connections are limited in number, and to 5 s and 16 KiB each. Authenticated streams are
 //! passed to the layer above.
 //!
-//! In the code, the CA is the *authority*, and *sealed* means encrypted with the join secret. The *registry* is the transport's
-//! access to the replicated store.
+//! In the code, the CA is the *authority*. The *registry* is the transport's access to the replicated store.
 
 mod dial;
 mod listen;

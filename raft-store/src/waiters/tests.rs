@@ -1,19 +1,17 @@
 //! Tests that each waiter gets the right answer, and that no awaited result is lost.
 //!
-//! A *proposal* is a request to write to the store. Its id consists of the process's *incarnation*, which is the log index of its
-//! registration, and a sequence number that starts at 1. `begin(number of writes)` assigns the id and returns a *ticket*, with
-//! which the caller waits for the result (`ProposalFate`).
+//! A proposal's id consists of its run's incarnation and a sequence number that starts at 1. `begin(number of writes)` assigns
+//! the id and returns a *ticket*, with which the caller waits for the result (`ProposalFate`).
 //!
 //! Dropping a ticket without reading its result *abandons* the proposal, as a caller does after a timeout. The caller can
 //! *resolve* it later: it gets another ticket from `wait_again`, and proposes a no-op with the same id. If the original was
 //! applied, the answer is its stored result. Otherwise the no-op uses up the id, so that the original is never applied. `forget`
 //! drops a ticket whose proposal will not be resolved.
 //!
-//! The replicated state stores each process's recent results in a *window*, which is limited in results and in writes. Its
-//! *floor* is the lowest sequence number that it holds, and a request for an older result is answered with `Stale`. Each proposal
-//! carries `lowest_unanswered`, the lowest number that is awaited or may still be resolved, so that the state can drop the
-//! results below it. `begin` fails with `Busy` if the new proposal would push an awaited result out of a full window. The results
-//! of abandoned proposals have no such protection.
+//! A run's window is limited in results and in writes. A request for a result below its floor is answered with `Stale`. Each
+//! proposal carries `lowest_unanswered`, the lowest number that is awaited or may still be resolved, so that the state can drop
+//! the results below it. `begin` fails with `Busy` if the new proposal would push an awaited result out of a full window. The
+//! results of abandoned proposals have no such protection.
 
 use super::*;
 use crate::entry::{Action, Expect, MemberInfo, Op, Proposal, Registration, Write};

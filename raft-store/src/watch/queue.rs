@@ -1,8 +1,8 @@
 //! The ring of recent events, and the queue of each watcher.
 //!
-//! A *watcher* follows the changes of all keys with some prefix. Each change is an event with a *revision*, the store's count of
-//! changes. A new event goes into the one `Ring`, and into the `Queue` of each matching watcher. When a watcher starts or resumes
-//! at an earlier revision, its queue is first filled from the ring.
+//! A *watcher* follows the changes of all keys with some prefix. Each change is an event with a revision. A new event goes into
+//! the one `Ring`, and into the `Queue` of each matching watcher. When a watcher starts or resumes at an earlier revision, its
+//! queue is first filled from the ring.
 //!
 //! Both have a size limit. If a queue overflows, or the ring no longer has the events that a watcher needs, the watcher gets
 //! `Resync` instead of events. It must then read its keys from the store again, and resume at the revision that it has read.

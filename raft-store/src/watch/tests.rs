@@ -1,13 +1,11 @@
 //! Applying a watch's events to a scan must equal a new scan, across compaction, backlogs and snapshot installs.
 //!
-//! The `Hub` delivers events to watches. Each event has a *revision*, which counts the changes to the state. The hub keeps the
-//! most recent events (`recent_bytes`) for watches that start at an earlier revision, and each watch has its own queue of unread
-//! events (`backlog_bytes`). If either is too small, the watch gets `Resync`, and must scan again and call `resume`.
+//! The `Hub` delivers events to watches. The hub keeps the most recent events (`recent_bytes`) for watches that start at an
+//! earlier revision, and each watch has its own queue of unread events (`backlog_bytes`). If either is too small, the watch gets
+//! `Resync`, and must scan again and call `resume`.
 //!
 //! An *install* replaces the state with a snapshot. `installed` computes the events that lead from the old state to the new one,
 //! or returns `None`, for which `Hub::install` sends `Resync`. Either way, the hub forgets its recent events.
-//!
-//! A *run* is one process of a member, and its id is an `Incarnation`. A key is *orphaned* when the run that owns it dies.
 
 use super::*;
 use crate::entry::{

@@ -1,8 +1,7 @@
 //! Tests a single member with an external founding record.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it.
-//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
-//! one.
+//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the founding record names a
+//! different one.
 //!
 //! The row has the cluster's UUID and the id of its *founder*, the only member that may found a cluster with that UUID. When
 //! founding is complete, the leader replaces the founder with `NOBODY`. The leader checks the row once a minute, hence the waits

@@ -1,8 +1,4 @@
 //! A member on a simulated disk, that shares a founding record.
-//!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. A
-//! process's tasks run behind its *gate*, through which the test pauses or kills them. A process gets its
-//! *incarnation*, a unique number, when it registers with the cluster.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

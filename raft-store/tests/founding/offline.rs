@@ -1,9 +1,8 @@
 //! Tests disaster recovery. `recover` creates a new cluster from a surviving member's directory, and `restore` creates
 //! one from a saved snapshot.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. An
-//! *incarnation* numbers a process of a member and serves as its fencing token; the keys that a dead one owned are
-//! *orphaned*. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds.
+//! Incarnations serve as fencing tokens. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are
+//! random seeds.
 
 use std::path::Path;
 

@@ -1,6 +1,4 @@
 //! A founding record that can lose replies and return stale reads, and that a test can change.
-//!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it.
 
 use std::sync::Arc;
 

@@ -1,11 +1,9 @@
 //! Tests members on a simulated network: concurrent first starts, lost disks and restored disks.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it.
-//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
-//! one.
+//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the founding record names a
+//! different one.
 //!
-//! The numbers passed to `start_three_voters`, `all_ready`, `id` and, first, to `World::new` are random seeds. A *run*
-//! is one process of a member, from start to exit.
+//! The numbers passed to `start_three_voters`, `all_ready`, `id` and, first, to `World::new` are random seeds.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,9 +1,8 @@
 //! After bit flips and with missing or truncated files, the log either returns the same entries or
 //! reports an error with file and offset.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. The helpers take
-//! `id(term, index)`, `entry(term, index, bytes)` and `append_all(term, indexes, bytes)`. `small()` has 8 KiB segments,
-//! 1 KiB frames and a 500-byte cache. Writes are queued until the test runs `jobs`.
+//! The helpers take `id(term, index)`, `entry(term, index, bytes)` and `append_all(term, indexes, bytes)`. `small()` has 8 KiB
+//! segments, 1 KiB frames and a 500-byte cache. Writes are queued until the test runs `jobs`.
 //!
 //! A *seal* is a marker after the last frame that proves it was written completely. A segment's frames start at byte
 //! 4096.

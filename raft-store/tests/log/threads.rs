@@ -1,6 +1,5 @@
-//! Tests the log with its *jobs*, which write and prepare files in the background, running on real threads.
+//! Tests the log with its background jobs running on real threads.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment, and can hold several entries.
 //! The helpers take `id(term, index)` and `entry(term, index, bytes)`. The settings `small()` have 8 KiB segments and hardly any
 //! cache, so that the tests span many files and most reads go to the disk.
 

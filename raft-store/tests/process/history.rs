@@ -1,7 +1,6 @@
 //! Records the clients' requests and their results in the checker's format.
 //!
-//! The checker (`checker/main.go`) decides whether this history is linearizable. A *revision* numbers each change of
-//! the store.
+//! The checker (`checker/main.go`) decides whether this history is linearizable.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

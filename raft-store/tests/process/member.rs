@@ -1,6 +1,6 @@
 //! Starts, kills, pauses and resumes one daemon process.
 //!
-//! A *run* is one start of the daemon. The daemon is this binary, which `Launcher` starts with other arguments.
+//! The daemon is this binary, which `Launcher` starts with other arguments.
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;

@@ -3,8 +3,7 @@
 //!
 //! `World` holds the members, which are real daemon processes numbered from 1.
 //!
-//! `kvctl` is the daemon's administration tool. The *founding record* is one row outside the store that names the
-//! cluster, so that only one member founds it. An *incarnation* numbers a member's process, and is its fencing token.
+//! `kvctl` is the daemon's administration tool. Incarnations serve as fencing tokens.
 //!
 //! `kvctl` exits with 1 after an error, and with 3 if a write's outcome is unknown. A daemon's status has the field `other` to
 //! report that the founding record names another cluster.

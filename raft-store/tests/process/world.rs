@@ -1,7 +1,6 @@
 //! The cluster of a test with real processes: its members, their links, and who could reach whom at what time.
 //!
-//! Members are numbered from 1. Each is a daemon: this binary, which `Launcher` starts with other arguments. The *founding
-//! record* is one row outside the store that names the cluster, so that only one member founds it.
+//! Members are numbered from 1. Each is a daemon: this binary, which `Launcher` starts with other arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

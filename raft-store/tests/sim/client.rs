@@ -1,13 +1,11 @@
 //! Clients that write, read and resolve at every member, and check each answer against the model.
 //!
-//! The *model* is the reference history of all commits. To *resolve* is to ask for the outcome of a write that timed out. A
-//! *revision* numbers each change of the store. A *run* is one process of a member, identified by its *incarnation*. A
-//! process's tasks run behind its *gate*, through which the test pauses or kills them.
+//! To *resolve* is to ask for the outcome of a write that timed out.
 //!
 //! Each put has a value that no other has, so the model can tell whether it was applied. A value whose write was reported as
 //! failed must never appear. The *floor* of a call is the highest revision that any client had been told by a quorum when the
-//! call began. Linearizability requires that the call sees no older state. A put can name a run as its key's *owner*, and is
-//! then refused if that run is dead.
+//! call began. Linearizability requires that the call sees no older state. A put can name a run as its key's owner, and is then
+//! refused if that run is dead.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Injects a seeded sequence of faults, some of which overlap.
 //!
-//! `World` is the simulated cluster, and a member's `number` is its index there. A process's tasks run behind its *gate*, through
-//! which the test pauses or kills them. `pause(number, false)` resumes a process, and the flag of `kill` adds a power cut.
+//! `World` is the simulated cluster, and a member's `number` is its index there. `pause(number, false)` resumes a process, and
+//! the flag of `kill` adds a power cut.
 
 use std::io;
 use std::path::Path;

@@ -1,9 +1,8 @@
 //! Checks the leases of dead runs and the queue lengths after every step, and the dial rate
 //! periodically.
 //!
-//! A *step* is any event that a member reports, and a *dial* is a connection attempt. A *run* is one process of a member,
-//! from start to exit. It is *dead* once the cluster has committed its end, for example after its lease expired. `World` is
-//! the simulated cluster, and `trace.violated` fails the test.
+//! A *step* is any event that a member reports, and a *dial* is a connection attempt. `World` is the simulated cluster, and
+//! `trace.violated` fails the test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

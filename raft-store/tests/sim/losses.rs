@@ -6,8 +6,8 @@
 //! last lease time, the member had a fault or was not running, the cluster was unhealthy, or members disappeared twice. Otherwise
 //! `trace.violated` fails the test.
 //!
-//! A *run* is one process of a member, from start to exit. It is identified here by (member, start number). A *fault count* rises
-//! with each fault, so an unchanged count means that there was no new one, even between two polls.
+//! A run is identified here by (member, start number). A *fault count* rises with each fault, so an unchanged count means that
+//! there was no new one, even between two polls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

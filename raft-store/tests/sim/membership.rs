@@ -6,8 +6,7 @@
 //! cutting its machine's power. Each process has a `gate` through which its tasks run, so that they are paused or killed together
 //! with it.
 //!
-//! A *learner* is a member that does not vote. A process has an *incarnation* once it has registered with the cluster. The
-//! leader's `next_step` is a text in its status, which names the membership change that it will make next.
+//! The leader's `next_step` is a text in its status, which names the membership change that it will make next.
 
 use std::collections::BTreeSet;
 use std::future::Future;

@@ -1,8 +1,7 @@
 //! The shared founding record. It can delay or lose replies, return stale reads, be unavailable,
 //! and lose its row. Without faults it answers immediately.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. A
-//! *stale* read returns an earlier version of the row.
+//! A stale read returns an earlier version of the founding record.
 
 use std::sync::Arc;
 use std::time::Duration;

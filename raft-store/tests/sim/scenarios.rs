@@ -2,12 +2,9 @@
 //! injects faults while clients use it, heals all faults, and checks that the cluster recovers.
 //!
 //! `World` is the simulated cluster. Its `model` is the reference history of all commits, and its `trace.violated` fails the
-//! test. A *run* is one process of a member. It is *registered* once the cluster has given it an *incarnation*, the number that
-//! identifies it. *Channels* are the streams between members that the store offers to its application. A process's tasks run
-//! behind its *gate*, through which the test pauses or kills them. The flag of `kill` adds a power cut.
+//! test. The flag of `kill` adds a power cut.
 //!
-//! A membership's `voters` is a list of sets. It normally has one set. While the voters change, it has the old and the new one,
-//! which Raft calls a *joint* configuration.
+//! A membership's `voters` is a list of sets. It normally has one set. In a joint configuration, it has the old and the new one.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -2,7 +2,6 @@
 //! a majority of the voters is connected. The check keeps sending writes to such a majority.
 //!
 //! A *stall* is a time without a commit. `World` is the simulated cluster, and `trace.violated` fails the test.
-//! A process's tasks run behind its *gate*, through which the test pauses or kills them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -2,15 +2,12 @@
 //! sends numbered frames. The frames of one opening must all arrive, once and in order. None may
 //! come from an earlier opening or from a run known to be dead, and a lost peer must be reported.
 //!
-//! A *channel* is a named stream of messages (*frames*) between two members. An *opening* is one use of it, from the call that
-//! opens it until it closes. A *run* is one process of a member, identified by its *incarnation*, a number that is higher for
-//! later runs. A run is *dead* once the cluster has committed its end, for example after its lease expired.
+//! An *opening* is one use of a channel, from the call that opens it until it closes.
 //!
 //! While a talker receives, it also *polls* its own store for the state of the peer's run. The test's time limits are counted in
 //! these polls, so that a pause of the talker's own process adds only one poll, however long it lasts.
 //!
-//! `World` is the simulated cluster, and `trace.violated` fails the test. A process's tasks run behind its *gate*, through which
-//! the test pauses or kills them.
+//! `World` is the simulated cluster, and `trace.violated` fails the test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -3,10 +3,8 @@
 //! starts its watch long after its scan, so that it overflows its backlog and the buffer of recent
 //! events.
 //!
-//! A *revision* numbers each change of the store. `at` is always a revision. A `Resync` event asks a watcher that fell
-//! behind to scan again. A key is *orphaned* when the process that owns it was declared dead. `World` is the simulated
-//! cluster, and its `model` the reference history. A process's tasks run behind its *gate*, through which the test pauses or
-//! kills them.
+//! `at` is always a revision. A `Resync` event asks a watcher that fell behind to scan again. `World` is the simulated cluster,
+//! and its `model` the reference history.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! The simulated cluster: members on one network, each with a disk, a clock and a gate, and the
 //! operations on them.
 //!
-//! A process's tasks run behind its *gate*, through which the test pauses or kills them. A *run* is one such process.
-//! The *model* checks each event against a reference history, and the *trace* logs it; `trace.violated` fails the test.
-//! A member's `number` is its index. A random `stream` is a named sequence derived from the seed.
+//! A process's tasks run behind its gate, through which the test pauses or kills them. The *model* checks each event against a
+//! reference history, and the *trace* logs it; `trace.violated` fails the test. A member's `number` is its index. A random
+//! `stream` is a named sequence derived from the seed.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Weak};

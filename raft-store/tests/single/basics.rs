@@ -1,8 +1,8 @@
 //! Tests the basic API of a single member.
 //!
-//! The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds. `Member::ready`
-//! also returns the *incarnation*, a number that rises with each start. A *revision* numbers each change of the store.
-//! A *read barrier* waits until the member has applied every acknowledged write.
+//! The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds. `Member::ready` also
+//! returns the incarnation, which rises with each start. A *read barrier* waits until the member has applied every acknowledged
+//! write.
 
 use super::member::{Member, deadline, disk, small_settings};
 use raft_store::disk::Fault;

@@ -1,8 +1,7 @@
 //! Tests the lease of a single member, and the removal of a dead run's keys.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*. A restart makes the previous run *dead*. A key
-//! can be owned by a run. When that run is dead, the key is *orphaned* until it is removed. The numbers passed to
-//! `disk` and, as the last argument, to `Member`'s constructors are random seeds.
+//! A restart makes the previous run dead. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are
+//! random seeds.
 
 use std::time::Duration;
 

@@ -2,11 +2,10 @@
 //! Meanwhile, writers update their own keys and record what was acknowledged. After each start, the store must have every
 //! acknowledged write, and no half of a batch. A seed determines all random choices.
 //!
-//! A *revision* numbers each change of the store. Every read also returns the store's current revision, so the checks read the
-//! unused empty key to get it. That revision must never decrease, even across a restart.
+//! Every read also returns the store's current revision, so the checks read the unused empty key to get it. That revision must
+//! never decrease, even across a restart.
 //!
-//! A process's tasks run behind its *gate*, through which the test kills them. After a start, the process *registers* with the
-//! cluster, which `ready` waits for. It can answer local reads even before that.
+//! After a start, a process *registers* with the cluster, which `ready` waits for. It can answer local reads even before that.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,4 @@
 //! A store with a simulated disk and a paused clock.
-//!
-//! A process's tasks run behind its *gate*, through which the test pauses or kills them. A process gets its
-//! *incarnation*, a unique number, when it registers with the cluster.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,12 +1,11 @@
 //! Tests that proposals are applied at most once, are always answered, and are limited in number
 //! and size.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*. A restart makes the previous run *dead*. A key
-//! can be owned by a run. When that run is dead, the key is *orphaned* until it is removed. The numbers passed to
-//! `disk` and, as the last argument, to `Member`'s constructors are random seeds.
+//! A restart makes the previous run dead. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are
+//! random seeds.
 //!
-//! A *proposal* is a batch of writes. If it times out, its outcome is unknown until `resolve` looks it up; `Stale`
-//! means that the outcome is no longer remembered.
+//! If a proposal times out, its outcome is unknown until `resolve` looks it up; `Stale` means that the outcome is no longer
+//! remembered.
 
 use std::time::Duration;
 

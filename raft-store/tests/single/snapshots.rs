@@ -1,7 +1,7 @@
 //! Tests snapshots and purges on a running member, and restarts from them.
 //!
-//! A snapshot is *published* once it is durable. A *purge* drops the log entries that it covers. The numbers passed to
-//! `disk` and, as the last argument, to `Member`'s constructors are random seeds.
+//! A *purge* drops the log entries that a published snapshot covers. The numbers passed to `disk` and, as the last argument, to
+//! `Member`'s constructors are random seeds.
 
 use std::time::Duration;
 

@@ -1,7 +1,6 @@
 //! A member's log over a simulated disk.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. The log's background
-//! *jobs* run only when a test calls `jobs.run()`, so writes stay queued until then.
+//! The log's background jobs run only when a test calls `jobs.run()`, so writes stay queued until then.
 
 #![allow(dead_code, reason = "each test binary uses only a part")]
 

@@ -1,6 +1,6 @@
 //! A model of the log, to compare the real one with.
 //!
-//! A snapshot is *published* once it is durable. Only entries that it covers may be purged.
+//! Only entries that a published snapshot covers may be purged.
 
 use crate::support::{Outcome, outcome};
 use raft_store::log::{Entry, Error, Log, LogId, Vote};

@@ -1,9 +1,9 @@
 //! Tests joining: a new member proves that it knows the cluster's *join secret*, and gets a certificate that binds its ID to its
 //! key. It does so on its first connection, for example in `exchange_with`, which connects and sends data both ways.
 //!
-//! A member's `port` is its TLS transport. The *registry* stands in for the replicated store. It holds each member's key, and the
-//! cluster's CA (*authority*), *sealed* (encrypted) with the join secret. `port.attach` gives a member the registry, and starts
-//! the background task that maintains it.
+//! A member's `port` is its TLS transport. The registry stands in for the replicated store. It holds each member's key, and the
+//! cluster's CA, sealed with the join secret. `port.attach` gives a member the registry, and starts the background task that
+//! maintains it.
 //!
 //! `port.found(resuming)` creates the CA, and keeps it on the member's own disk until that task has moved it to the registry. It
 //! creates none if the member still has such a CA on its disk. With `resuming`, which means that the member's cluster has already

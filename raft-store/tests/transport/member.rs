@@ -1,8 +1,8 @@
 //! A test cluster with real transports, a registry instead of the store, in-memory disks and settable
 //! wall clocks.
 //!
-//! A member's `port` is its TLS transport. The *registry* holds each member's key, and the cluster's CA (*authority*),
-//! *sealed* (encrypted) with the secret that new members need to join.
+//! A member's `port` is its TLS transport. The registry holds each member's key, and the cluster's CA, sealed with the secret
+//! that new members need to join.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,8 +1,6 @@
 //! Tests real stores over TLS, with the CA and the members' keys kept in the store itself.
 //!
-//! They are stored under a reserved prefix: one key for the CA (*authority*) and one per member. A member's `port` is
-//! its TLS transport. The *founding record* is one row outside the store that names the cluster, so that only one
-//! member founds it.
+//! They are stored under a reserved prefix: one key for the CA and one per member. A member's `port` is its TLS transport.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,9 +3,8 @@
 //! The decision is whether a starting member founds (creates) a cluster, joins one or waits. A member that already has a log
 //! *resumes* its cluster, and one that needs an operator *refuses* to start.
 //!
-//! The *row* is the shared record that names the cluster and its founder, and a *claim* is an attempt to insert it. `Read` and
-//! `Missing` are results of a read, which may be stale. `Confirmed` is the result of a claim, which is authoritative, and
-//! `Unknown` means that the request failed. `Claim(None)` claims with a new cluster ID.
+//! The row is the founding record. `Read` and `Missing` are results of a read, which may be stale. `Confirmed` is the result of a
+//! claim, which is authoritative, and `Unknown` means that the request failed. `Claim(None)` claims with a new cluster ID.
 //!
 //! A `View` is what the member knows. `choice` is the cluster that it saved in its identity file, with whether it meant to found
 //! or to join it. `peer_clusters` are the clusters for which its peers have a log. `tried_all` means that it has asked at every

@@ -1,9 +1,8 @@
 //! Tests the ordering and flow control of channels, and the dropping of frames from dead runs (member processes).
 //!
-//! A channel is a named stream of frames between two members. `near` is its end on member A, and `far` its end on B. A sender may
-//! send only as many bytes as the reader has granted it, which is its *credit*. Opening a channel grants the peer `CHANNEL_BYTES`
-//! (4 MiB), and the reader returns credit whenever it has read a quarter of that. Each frame has a six-byte header, which uses
-//! credit too.
+//! `near` is a channel's end on member A, and `far` its end on B. A sender may send only as many bytes as the reader has granted
+//! it, which is its *credit*. Opening a channel grants the peer `CHANNEL_BYTES` (4 MiB), and the reader returns credit whenever
+//! it has read a quarter of that. Each frame has a six-byte header, which uses credit too.
 //!
 //! Two members normally have two connections, which `network.streams` counts. A *traffic* channel gets a third, if both sides
 //! offer it by opening the channel with `traffic_channel`.

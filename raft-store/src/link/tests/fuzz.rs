@@ -1,7 +1,7 @@
 //! Fuzzes a whole connection. Bad input may close that connection, but must not affect others.
 //!
 //! Member A is under test, B is a healthy peer, and C sends raw frames: `[body length 4][channel 2][body]`, little-endian.
-//! Channel 0 carries control messages such as the opening *hello*, 1 requests, 2 replies, and 16 and up the named channels. A
+//! Channel 0 carries control messages such as the opening hello, 1 requests, 2 replies, and 16 and up the named channels. A
 //! request and its reply start with the same number. `begin` starts a frame, and `close` fills in its length.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

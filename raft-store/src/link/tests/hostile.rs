@@ -4,9 +4,9 @@
 //! Channel 0 carries control messages, 1 requests, 2 replies, and 16 and up the application's named channels. `begin` starts a
 //! frame with a channel and, for a request or reply, the number that pairs them. `close` fills in the length.
 //!
-//! The first frame on a connection is the *hello*. It has the sender's member id and address, and a *nonce* that identifies the
-//! sender's process: 10 for A, 20 for B and 30 for C. It also gives the connection's *class*. A `Raft` connection carries the
-//! requests of the consensus protocol, and a `Calls` connection carries other requests and named channels.
+//! The hello has the sender's member id and address, and a nonce that identifies the sender's process: 10 for A, 20 for B and 30
+//! for C. It also gives the connection's *class*. A `Raft` connection carries the requests of the consensus protocol, and a
+//! `Calls` connection carries other requests and named channels.
 //!
 //! The simulated transport tells A which member has really connected, as a certificate would. A lists a member in `peers` while
 //! it has a connection with an accepted hello. Its fake server records the requests that reach it in `served`.

@@ -1,17 +1,15 @@
 //! Checks that steps are valid and converge, for every view of four members and for selected larger ones.
 //!
-//! A *view* is what the leader knows about all members, and a *step* is the one membership change that it derives from it. The
-//! tests apply steps to a view themselves (`after`), without running Raft.
+//! The tests apply membership steps to a view themselves (`after`), without running Raft.
 //!
-//! The *Raft membership* consists of voters and learners. `View::voters` normally has one set, and has the old and the new set
-//! during a change (a *joint* configuration). A learner may vote once it has been *steady* (responding and caught up) for 10 s,
-//! and a voter is *lost* once it has been silent for 10 s. `View::small_for` is how long fewer than six members have been
-//! responding; after 600 s, five voters become three. `View::formats` has the cluster's data format, and the highest one that all
-//! members support.
+//! `View::voters` normally has one set, and has the old and the new set in a joint configuration. A learner may vote once it has
+//! been *steady* (responding and caught up) for 10 s, and a voter is *lost* once it has been silent for 10 s. `View::small_for`
+//! is how long fewer than six members have been responding; after 600 s, five voters become three. `View::formats` has the
+//! cluster's data format, and the highest one that all members support.
 //!
-//! A member's `live` says whether the replicated state counts its process (its *run*) as alive, and is `None` if the member is
-//! not registered. It is `leaving` if its removal was requested, `barred` if its disk has lost acknowledged data, and `removed`
-//! once it has been removed permanently. It is *departing* in all three cases, and also if it has been dead for too long.
+//! A member's `live` says whether the replicated state counts its run as alive, and is `None` if the member is not registered. It
+//! is `leaving` if its removal was requested, `barred` if its disk has lost acknowledged data, and `removed` once it has been
+//! removed permanently. It is *departing* in all three cases, and also if it has been dead for too long.
 
 mod histories;
 mod stopping;

@@ -1,7 +1,7 @@
 //! Tests the leader's tracking of its quorum, retry delays and stuck replication streams.
 //!
 //! The *quorum clock* is the send time of the latest append that a majority has acknowledged. After one second without a quorum,
-//! a leader is *mute*: it sends pings instead of appends.
+//! a leader is mute.
 
 use super::*;
 use crate::clock::RuntimeClock;

@@ -1,7 +1,7 @@
 //! Seeded faults among three to five members. No acknowledged write is lost, no member stops itself or is barred, and after
 //! healing the cluster makes progress and converges.
 //!
-//! A member is *barred* if a peer detects that it lost acknowledged data. Closing its `gate` pauses it like SIGSTOP.
+//! Closing a member's `gate` pauses it like SIGSTOP.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

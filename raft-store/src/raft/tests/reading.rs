@@ -1,7 +1,7 @@
 //! Reads of uncached entries: they run in a job, and a replication stream never sees a later leader's entries.
 //!
-//! A *job* is the log's background disk work, which here runs only in `jobs.run()`. A *stream* is the reader from
-//! `get_log_reader`, with which a leader replicates entries to one peer.
+//! The log's jobs run only in `jobs.run()` here. A *stream* is the reader from `get_log_reader`, with which a leader replicates
+//! entries to one peer.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};

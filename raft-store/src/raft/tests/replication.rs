@@ -4,9 +4,6 @@
 //! waits for a leader with a quorum. `wait_until_settled` waits until all running members have the same state, with every
 //! committed value. These calls panic if they wait too long, so they are assertions too. `terms` is the set of the running
 //! members' terms; if it is unchanged, nobody has started an election.
-//!
-//! A leader without a quorum goes *mute*: it stops sending appends. A member that lost acknowledged data is *barred* from all
-//! traffic. Closing a member's *gate* pauses all its tasks.
 
 use std::time::Duration;
 

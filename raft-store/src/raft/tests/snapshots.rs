@@ -1,7 +1,7 @@
 //! Tests that members receive a snapshot if the log entries that they need are gone.
 //!
-//! A member deletes (*purges*) old log entries once a snapshot that covers them is durable (*published*). A member that installs
-//! a snapshot also counts the entries in it as purged.
+//! A member deletes (*purges*) old log entries once a snapshot that covers them is published. A member that installs a snapshot
+//! also counts the entries in it as purged.
 //!
 //! `World` is a simulated cluster whose members have ids from 1. `begin(count)` starts it, and `put(bytes)` commits a value of
 //! that size. `chunks()` counts the pieces of snapshots that the network has delivered. The cluster has *settled* when all

@@ -5,13 +5,11 @@
 //! `MEMBER`, `TOMBSTONE`, `WINDOW`, `RESULT`, `CHUNK`, `RECORD`, `ORPHAN`. The first two appear exactly once, and the others any
 //! number of times. Two pairs alternate: each `WINDOW` is followed by its `RESULT` items, and each `CHUNK` by its `RECORD` items.
 //!
-//! The *head* summarises the state, so that the result can be verified, and *meta* is the caller's opaque metadata. A *tombstone*
-//! is the id of a removed member. An *incarnation* identifies one process of a member, and its *window* holds the results of its
-//! recent writes, from the sequence number called its *floor* on. An *orphan* is a dead process that still owns keys.
+//! An *orphan* is a dead process that still owns keys.
 //!
-//! A *record* is a key with its value. The state's map keeps records in *chunks*, which are sorted groups of at most `map::FULL`
-//! records. A `CHUNK` item is an ordinary record that also begins a new chunk. Keeping the writer's chunk boundaries lets most
-//! chunks of two members be compared by hash.
+//! The state's map keeps records in *chunks*, which are sorted groups of at most `map::FULL` records. A `CHUNK` item is an
+//! ordinary record that also begins a new chunk. Keeping the writer's chunk boundaries lets most chunks of two members be
+//! compared by hash.
 
 use super::*;
 

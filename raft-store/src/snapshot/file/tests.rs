@@ -4,8 +4,7 @@
 //! hold tagged *items*, the parts of the state. Checksums protect the blocks. The *state hash*, which is in the first item,
 //! protects the contents, so that a file with valid checksums and wrong items is refused too.
 //!
-//! A *run* is one process of a member. The state has a *window* for each live run, with the results of its recent writes. `World`
-//! generates seeded random entries: `entry` only returns the next one, and `step` also applies it to `world.state`.
+//! `World` generates seeded random entries: `entry` only returns the next one, and `step` also applies it to `world.state`.
 
 use super::blocks::{Blocks, MAGIC, Source};
 use super::*;

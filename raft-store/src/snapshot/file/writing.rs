@@ -1,7 +1,6 @@
 //! Writes a snapshot in slices, so that the caller can pause in between.
 //!
-//! A *window* holds the recent write results of one member process, a *tombstone* is the id of a removed member, and an *orphan*
-//! is a dead process that still owns keys.
+//! An *orphan* is a dead process that still owns keys.
 
 use super::blocks::Blocks;
 use super::*;

@@ -1,6 +1,4 @@
 //! Tests receiving a snapshot with misplaced chunks, corruption and disk failures.
-//!
-//! A snapshot is *published* once it is verified and durable under its final name.
 
 use std::path::Path;
 use std::task::{Context, Poll, Waker};

@@ -1,8 +1,7 @@
 //! A *chunk* is a leaf of the map: a sorted vector of records, with the sums of their sizes and hashes. Sums can be updated for
 //! one record without visiting the others, and the hash lets two members compare a chunk without comparing its records.
 //!
-//! A record can have an *owner*, which is the incarnation (one process of a member) that it belongs to. Each chunk summarises its
-//! owners, so that a search for one owner's records can skip most chunks.
+//! Each chunk summarises the owners of its records, so that a search for one owner's records can skip most chunks.
 
 use super::super::record::Record;
 use super::FULL;

@@ -1,14 +1,13 @@
 //! A simple reference model of the replicated state: ordered maps, without sharing or cached counts. Tests apply the same random
 //! log entries to the model and to the real `State`, and compare the two.
 //!
-//! An entry has *proposals* (writes) and at most one internal command. Each change of the store gets the next *revision*.
+//! An entry has proposals and at most one internal command. Each change of the store gets the next revision.
 //!
-//! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. A key can have
-//! a run as its *owner*. When that run is declared dead, the key is *orphaned*, and a later `CleanUp` command removes it.
+//! Orphaned keys are removed by a later `CleanUp` command.
 //!
 //! A run numbers its proposals with a *sequence* number from 1, and resends those that are not answered. So that none is applied
-//! twice, the run's *window* keeps the results of its recent proposals, from the sequence number `floor` on. A resent proposal
-//! gets its stored result, or is `Stale` if it is below the floor.
+//! twice, the run's window keeps the results of its recent proposals, from the sequence number `floor` on. A resent proposal gets
+//! its stored result, or is `Stale` if it is below the floor.
 //!
 //! The *format* is the version of the replicated data, which every member must be able to read.
 

@@ -1,7 +1,6 @@
 //! Tests which proposal results a window keeps, and its hash.
 //!
-//! A *window* stores the results of the recent proposals (writes) of one member process, by sequence number, so that a resend is
-//! not applied twice. Numbers below its *floor* are *stale*: their results are forgotten.
+//! Sequence numbers below a window's floor are stale: their results are forgotten.
 //!
 //! `raise` lifts the floor explicitly. `insert` lifts it as far as two limits require: the window spans at most `window_results`
 //! sequence numbers, and its results cover at most `window_writes` writes. The result of a batch covers up to `batch_writes`.

@@ -1,4 +1,4 @@
-//! Outgoing connections, including joins and certificate renewals. In the code, the cluster's CA is the *authority*.
+//! Outgoing connections, including joins and certificate renewals.
 
 use std::io;
 use std::sync::Arc;

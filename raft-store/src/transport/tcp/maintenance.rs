@@ -1,8 +1,5 @@
 //! Periodic maintenance: stores the founder's CA, re-encrypts it after a secret rotation, renews the certificate, deletes the
 //! keys of removed members, and refreshes the list of member addresses.
-//!
-//! In the code, the CA is the *authority*, and *sealed* means encrypted with the join secret. The *registry* is the transport's
-//! access to the replicated store.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,12 +1,11 @@
 //! Tests which TLS clients the transport accepts as cluster members, including clients with forged certificates.
 //!
-//! Members authenticate with certificates from the cluster's own CA, which the code calls the *authority*. A member's certificate
-//! names it in a URI: `raft-store:member:` followed by its id in 16 hexadecimal digits. The member that *founds* the cluster
-//! creates the CA, and keeps it *sealed*, which means encrypted with the join secret. The tests decrypt the CA, so that they can
-//! sign any certificate.
+//! Members authenticate with certificates from the cluster's own CA. A member's certificate names it in a URI:
+//! `raft-store:member:` followed by its id in 16 hexadecimal digits. The member that *founds* the cluster creates the CA, and
+//! keeps it sealed with the join secret. The tests decrypt the CA, so that they can sign any certificate.
 //!
-//! The *registry* is the transport's access to the replicated store, from which it reads the sealed CA and the members'
-//! addresses. A client states its `Purpose` through ALPN: `Peer` for normal traffic, and `Renew` to request a new certificate.
+//! The transport reads the sealed CA and the members' addresses from the registry. A client states its `Purpose` through ALPN:
+//! `Peer` for normal traffic, and `Renew` to request a new certificate.
 
 use rustls::ClientConfig;
 use tokio::io::AsyncReadExt;

@@ -1,7 +1,6 @@
 //! Founding scripts, with many possible founders and a faulty founding record.
 //!
-//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. Its
-//! founder becomes `NOBODY` when founding is complete. A *run* is one process of a member, from start to exit.
+//! The founder in the founding record becomes `NOBODY` when founding is complete.
 //!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
 //! `members` members, once per seed. `trace.violated` fails the test. `wait_for_members(label, voters, members)` waits

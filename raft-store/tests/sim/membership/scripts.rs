@@ -1,15 +1,12 @@
 //! Scripts in which members join, leave, fail and are replaced.
 //!
-//! A *learner* is a member that does not vote. A *run* is one process of a member, identified by its *incarnation*. It
-//! is *dead* once the cluster has committed its end, for example after its lease expired.
-//!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
 //! `members` members, once per seed. `trace.violated` fails the test. `wait_for_members(label, voters, members)` waits
 //! for that number of voters among exactly those members, and `wait_for_voters` until exactly the given members vote.
 //! `wait_for_convergence` waits until the given members have applied all entries. The flag of `kill` adds a power cut, and `wipe`
 //! replaces a member with one that has an empty disk and a new id.
 //!
-//! A change of voters takes two log entries. The first starts a *joint* configuration of the old and the new voters, and the last
+//! A change of voters takes two log entries. The first starts a joint configuration of the old and the new voters, and the last
 //! ends it. `voters_now` therefore returns a list of sets: normally one, which `remove(0)` takes, and two during a change.
 //! `next_step_starts_with` checks the text in which the leader's status describes its next change of the membership.
 

@@ -3,9 +3,9 @@
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to `members`
 //! members, once per seed. `trace.violated` fails the test. The flag of `kill` adds a power cut.
 //!
-//! Simulated clients write all the time, and `world.model` records what is committed. A full disk does not stop a member at
-//! once, because its log is stored in preallocated files (*segments*). The scripts make those small, so that the writes soon
-//! use them up. Even then, a follower keeps a reserve for the first entries that it would have to write as a new leader.
+//! Simulated clients write all the time, and `world.model` records what is committed. A full disk does not stop a member at once,
+//! because its log is stored in preallocated segments. The scripts make those small, so that the writes soon use them up. Even
+//! then, a follower keeps a reserve for the first entries that it would have to write as a new leader.
 
 use std::time::Duration;
 
@@ -34,8 +34,7 @@ impl World {
         member.disk.set_capacity_bytes(u64::MAX);
     }
 
-    /// Checks that the member serves a linearizable read. The read runs behind the process's *gate*, through which the
-    /// simulation pauses or kills all tasks of that process.
+    /// Checks that the member serves a linearizable read. The read runs behind the process's gate.
     async fn check_read(&self, number: MemberIndex) {
         let process = self.active_process(number).expect("it runs");
         let until = Instant::now() + TIMEOUT;

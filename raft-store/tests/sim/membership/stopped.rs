@@ -1,8 +1,5 @@
 //! Scripts with late messages, old backups, slow members and floods of calls.
 //!
-//! A *learner* is a member that does not vote. A *run* is one process of a member, identified by its *incarnation*. It
-//! is *dead* once the cluster has committed its end, for example after its lease expired.
-//!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
 //! `members` members, once per seed. `trace.violated` fails the test. `wait_for_members(label, voters, members)` waits
 //! for that number of voters among exactly those members. The flag of `kill` adds a power cut, and

@@ -1,8 +1,8 @@
 //! Checks each membership against the previous one, and that elections and commits have a quorum.
 //!
-//! This is part of the simulation's reference model. A *configuration* is a set of voters; during a change, a membership is
-//! *joint* and has both the old and the new one, in that order. A *learner* receives the log but does not vote. `reporter` is the
-//! member whose event is checked, and an `Err` describes a violation.
+//! This is part of the simulation's reference model. A *configuration* is a set of voters; during a change, a membership is joint
+//! and has both the old and the new one, in that order. `reporter` is the member whose event is checked, and an `Err` describes a
+//! violation.
 //!
 //! The model keeps a copy of each member's log and vote, and in `committed` the id of the committed entry at each index.
 //! `proposed` has every membership that was ever in a log, with its entry's id, even if that entry was overwritten later.

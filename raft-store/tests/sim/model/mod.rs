@@ -6,9 +6,6 @@
 //!
 //! A `Vote` is a term and a candidate (`node`). It is *committed* once that candidate has won the election. A `LogId` names the
 //! entry's index, and the term and the leader that created it.
-//!
-//! A *revision* numbers each change of the store. A *run* is one process of a member, identified by its *incarnation*. It is
-//! *dead* once the cluster has committed its end, for example after its lease expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,10 +1,8 @@
 //! The part of the simulation's reference model that records every committed put and removal. The members' answers,
 //! reads and watches are checked against this history. A check returns `Err` with a description of the violation.
 //!
-//! Each change of the store is an *event*, numbered by its *revision*; one log entry can cause several. A *proposal* is
-//! a batch of writes. Clients never reuse a value, so a value identifies its write. A *run* is one process of a member,
-//! identified by its *incarnation*. It is *dead* once the cluster has committed its end, for example after its lease
-//! expired.
+//! Each change of the store is an *event*, numbered by its revision; one log entry can cause several. Clients never reuse a
+//! value, so a value identifies its write.
 
 use bytes::Bytes;
 use raft_store::ids::Revision;

@@ -1,8 +1,8 @@
 //! Checks that membership changes are safe and converge while members randomly join, fail and leave.
 //!
-//! A *view* is what the leader knows about all members, and a *step* is the one change that it derives from it. The helpers are
-//! in the parent module: `next` computes the step, `check` asserts its safety rules, `after` applies it, and `settle` repeats
-//! this until no step is left. `view(1, 0)` is a cluster of one voter and no learners, and `ready(zone)` is a healthy member.
+//! The helpers are in the parent module: `next` computes the step, `check` asserts its safety rules, `after` applies it, and
+//! `settle` repeats this until no step is left. `view(1, 0)` is a cluster of one voter and no learners, and `ready(zone)` is a
+//! healthy member.
 //!
 //! A member is `answering` if it responds to the leader, and `silent` is how long it has not. `live` is what the replicated state
 //! says: `Some(false)` once its process is declared dead. `steady` is how long it has been responding and caught up. `present`
@@ -11,7 +11,7 @@
 //! The voters are spread over as many zones as possible. A cluster grows from one voter to three at three members, and to five at
 //! eight. It returns to three voters when it has had fewer than six members for 600 s; `small_for` is that time.
 //!
-//! Raft changes the voters with two log entries. Between them, the configuration is *joint*: `View::voters` has both the old and
+//! Raft changes the voters with two log entries. Between them, the configuration is joint: `View::voters` has both the old and
 //! the new set. If the change is interrupted there, the next step must complete it.
 
 use super::*;

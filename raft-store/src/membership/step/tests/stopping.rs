@@ -1,7 +1,6 @@
 //! Checks the steps for members that have announced a planned stop.
 //!
-//! A *step* is one membership change by the leader. `view(voters, learners)` builds a healthy cluster, and `settle` applies
-//! steps until none is left.
+//! `view(voters, learners)` builds a healthy cluster, and `settle` applies steps until none is left.
 
 use super::*;
 
