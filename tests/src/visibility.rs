@@ -1,9 +1,9 @@
 //! The model test of who may see what (`docs/reference/who-sees-what.md`).
 //!
-//! A *life* is a random sequence of steps by six people on two hosts and a remote server. Every message and profile value is
-//! unique. A *route* is a way of reading such values, for example a push notification or an export. After each step, the test
-//! reads by the routes that the step can affect, and the model says for each reader and value whether it must, may or must not
-//! appear.
+//! A *life* is a random sequence of steps by six people on two hosts and a remote server. Each message and profile field gets a
+//! unique text, its *value*. A *route* is a way of reading such values, for example a push notification or an export. After each
+//! step, the test reads by the routes that the step can affect, and the model says for each reader and value whether it must, may
+//! or must not appear.
 //!
 //! A failing life is *shrunk*: it is replayed with fewer steps for as long as it fails in the same way, and is then printed as a
 //! story. Two failures count as the same if they have the same *sort*, which is the description of what is wrong, without names.

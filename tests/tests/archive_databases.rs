@@ -1,10 +1,9 @@
 //! An operator adds archive databases to a running server, survives their outage, and empties them again.
 //!
-//! Each *owner* of an archive (an account or a room) starts with old messages from `old@localhost`, whose bodies are "old 1",
-//! "old 2" and so on. Once an archive database is configured, the server moves them there from the main database, except that
-//! each owner's newest row always stays. The archive databases are named `a0`, `a1` and so on, and share a second PostgreSQL
-//! server, so that they can fail alone. The *grace time*, for which rows are kept before they are deleted, is 0 unless a test
-//! sets it.
+//! Each archive's owner starts with old messages from `old@localhost`, whose bodies are "old 1", "old 2" and so on. Once an
+//! archive database is configured, the server moves them there from the main database, except that each owner's newest row always
+//! stays. The archive databases are named `a0`, `a1` and so on, and share a second PostgreSQL server, so that they can fail
+//! alone. The grace time is 0 unless a test sets it.
 
 use std::time::{Duration, Instant};
 

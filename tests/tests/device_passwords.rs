@@ -1,7 +1,7 @@
 //! Device passwords of local accounts and of accounts from a directory. `oidc/` has those of a provider's accounts.
 //!
-//! A *device password* is an additional password for one client, which can be revoked by itself. Users create it on the account
-//! page, where a *ticket* proves their login. A *token* is a FAST login token (XEP-0484).
+//! Users create a device password on the account page, where a ticket proves their login. A *token* is a FAST login token
+//! (XEP-0484).
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;

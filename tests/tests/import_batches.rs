@@ -1,10 +1,10 @@
 //! Tests how the server stores the batches of `eider import`: old message ids, repeated batches, later passes, and old upload
 //! URLs. The tests send batches directly to the control socket.
 //!
-//! A *batch* has records of one account or room, and a *pass* is one run of the command. A later pass follows the changes on the
-//! old server, but leaves alone what has been changed on Eider meanwhile. Each batch here is marked as its owner's last one in
-//! the pass. The server therefore removes the imported values, such as contacts and offline messages, that this pass has not
-//! contained, and counts them in `removed`. Archived messages are not removed in this way.
+//! A *batch* has records of one account or room. A later pass follows the changes on the old server, but leaves alone what has
+//! been changed on Eider meanwhile. Each batch here is marked as its owner's last one in the pass. The server therefore removes
+//! the imported values, such as contacts and offline messages, that this pass has not contained, and counts them in `removed`.
+//! Archived messages are not removed in this way.
 //!
 //! The outcome names records by their index in the batch. `stored` has those that were stored now, `skipped` those that were
 //! refused, and `notes` those that were stored with a change. The others were already there.

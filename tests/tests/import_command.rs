@@ -1,8 +1,8 @@
 //! `eider import` as an administrator runs it: the report, bad input, a second pass, a crash, and a cluster.
 //!
-//! A *pass* is one run of the command. A later pass stores what has changed on the old server, and removes items such as contacts
-//! that are gone there, but keeps what was changed on Eider. The command works with a stopped server (`Server::plan`) as well as
-//! with a running one. Counts in the report are written as `[imported, unchanged, skipped]`.
+//! A later pass stores what has changed on the old server, and removes items such as contacts that are gone there, but keeps what
+//! was changed on Eider. The command works with a stopped server (`Server::plan`) as well as with a running one. Counts in the
+//! report are written as `[imported, unchanged, skipped]`.
 
 mod guesses;
 

@@ -1,7 +1,7 @@
 //! A phone's direct notifications and its badge agree with the conversation list, also after an outage and a crash.
 //!
-//! The server sends *direct* notifications straight to a push service, which here is a webhook in the test. The *badge* is the
-//! number of unread messages in all conversations that are not muted.
+//! The server sends *direct* notifications straight to a push service, which here is a webhook in the test. The badge counts the
+//! unread messages in all conversations that are not muted.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The invitation page and the account page, over plain HTTP requests. `tests/clients/pages` uses them in a browser.
 //!
-//! The account page uses no cookie for a login. It returns a *ticket* in a hidden form field, and each later form sends it back.
+//! The account page uses no cookie for a login. It returns a ticket in a hidden form field, and each later form sends it back.
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;

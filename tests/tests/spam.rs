@@ -1,8 +1,8 @@
 //! A spam wave with the default limits reaches a bounded number of people, and the commands of docs/users/spam.md clean it up.
 //!
-//! A *stranger* is a recipient who is not a contact and has not written to the sender. Accounts that have just registered
-//! themselves are *new*, and have three daily limits: the strangers per account, the messages per stranger, and the strangers
-//! of all new accounts together, called the *shared limit*. Accounts from `add_accounts` are trusted, and have none.
+//! Accounts that have just registered themselves are *new*, and have three daily limits: the strangers per account, the messages
+//! per stranger, and the strangers of all new accounts together, called the *shared limit*. Accounts from `add_accounts` are
+//! trusted, and have none.
 //!
 //! `user list --limited-after` selects the accounts that sent text to more strangers than their own limit allows. An attempt
 //! that the shared limit refuses still counts towards that own limit, so every spammer of a wave is selected.

@@ -1,7 +1,6 @@
 //! Tests the server's database maintenance by inspecting the database.
 //!
-//! An account's *watermark* is the archive position up to which its clients have received everything. It is stored in
-//! `archive_owner.acked_up_to`, and `acked_above` encodes the received ranges above it.
+//! An account's watermark is stored in `archive_owner.acked_up_to`, and `acked_above` encodes the received ranges above it.
 //!
 //! Some tests use the language of the protocol scripts. The runner appends the script's number to each account name, so `romeo`
 //! is `romeo-0` in the database.

@@ -1,7 +1,4 @@
 //! Archive databases for a server or a cluster, and old history to move there.
-//!
-//! An *owner* is an account or a room with an archive. The server's *mover* task moves its old messages from the main database
-//! to an archive database, and records where they are in the owner's *placement*.
 
 use std::time::{Duration, Instant};
 

@@ -1,8 +1,7 @@
 //! `--archives`: old history moves between archive databases while the mover, a member and those databases are killed.
 //!
-//! Archive databases (`a0` to `a3`) are additional PostgreSQL databases for old messages. The *mover* is the task that moves
-//! messages there. It runs on the keeper, the member with the cluster-wide tasks. The old messages must read the same
-//! throughout.
+//! Archive databases (`a0` to `a3`) are additional PostgreSQL databases for old messages. The mover runs on the keeper. The old
+//! messages must read the same throughout.
 //!
 //! `UNFINISHED` and `PROGRESS` are SQL expressions: the number of unfinished moves, and a number that each step increases.
 

@@ -1,8 +1,8 @@
 //! The webhook of the loss test, in which clients send numbered messages while the server is killed and restarted.
 //!
 //! The server calls the webhook twice for a message. As a *filter*, it is asked whether the message is allowed, and always
-//! agrees. Later it is notified with an *event*, which the server stores with the message and repeats under the same id until
-//! it is accepted. The accepted events must match each archive, without gaps or duplicates and in order.
+//! agrees. Later it is notified with an event, which the server stores with the message and repeats under the same id until it is
+//! accepted. The accepted events must match each archive, without gaps or duplicates and in order.
 //!
 //! The test identifies accounts and rooms by number. A `Message` is the sender, recipient and sequence number that a body
 //! encodes.

@@ -2,7 +2,7 @@
 //! member kills itself.
 //!
 //! A *trigger* is the value of `EIDER_KILL_AT`: with `committed:3`, the process kills itself the third time it reaches
-//! `committed`. An empty trigger disables this. A *run* is one process, from start to kill.
+//! `committed`. An empty trigger disables this.
 
 use std::time::Duration;
 

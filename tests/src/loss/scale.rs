@@ -1,7 +1,7 @@
 //! Grows a cluster under load, and then shrinks it until none of its original members is left.
 //!
-//! Accounts are hashed into *slots*, which must be balanced over the members again after each change. The *keeper* is the
-//! member that runs the cluster-wide tasks; `Cluster::await_keeper` waits until there is one, and returns its index.
+//! The slots must be balanced over the members again after each change. `Cluster::await_keeper` waits until there is a keeper,
+//! and returns its index.
 
 use std::sync::Arc;
 

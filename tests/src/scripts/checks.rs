@@ -1,7 +1,7 @@
 //! Script steps that check overall state: rosters, pending subscription requests, and stanzas that
 //! must not arrive.
 //!
-//! `who` is a client's name in the script, and a step's *block* is the XML indented below it.
+//! `who` is a client's name in the script.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! The steps of protocol scripts; `tests/scripts/README.md` says what each does.
 //!
-//! `who` names a client, as `account/resource`. A step's *block* is the text indented below it.
+//! `who` names a client, as `account/resource`.
 
 use super::checks;
 use super::client::{Client, Received, SASL, SM, TIMEOUT, Transport};

@@ -1,6 +1,6 @@
 //! The people, hosts and rooms of a life, and the names that keep one life apart from the others.
 //!
-//! A *life* is one random sequence of steps in the visibility test. People and rooms are indexes into the arrays here.
+//! People and rooms are indexes into the arrays here.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

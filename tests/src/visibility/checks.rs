@@ -1,8 +1,7 @@
 //! Compares what people can read with the model.
 //!
-//! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote, and a *route* is a way to read it,
-//! such as an archive query or a push notification. A *sighting* is one reader seeing one value by one route. `Model::expect`
-//! gives its *verdict*: `Must`, `May` or `MustNot` appear.
+//! A *sighting* is one reader seeing one value by one route. `Model::expect` gives its *verdict*: `Must`, `May` or `MustNot`
+//! appear.
 //!
 //! There are three kinds of routes. `read` sends the requests, such as archive queries, that can find values of a *topic*: the
 //! part of the data that a step can affect. `check_sessions` checks the routes in `streams()`, on which sessions get stanzas

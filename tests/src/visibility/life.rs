@@ -1,13 +1,12 @@
-//! The state of one *life*, and the helpers with which its steps send requests.
+//! The state of one life, and the helpers with which its steps send requests.
 //!
-//! A life is a random sequence of *steps*, such as joining a room or blocking somebody, by six people on two local hosts and a
-//! remote server. Lives share their servers (the `Site`), so all their `Names` contain the life's number. A step has a kind,
-//! whose function `take` carries it out, and random arguments: who acts (`who`), on whom (`whom`), in which room, and whether by
-//! a client, the API or a command (`via`). The *story* is the readable log of the steps.
+//! Lives share their servers (the `Site`), so all their `Names` contain the life's number. A step has a kind, whose function
+//! `take` carries it out, and random arguments: who acts (`who`), on whom (`whom`), in which room, and whether by a client, the
+//! API or a command (`via`). The *story* is the readable log of the steps.
 //!
 //! The *model* is the test's own account of what the servers should do. It predicts each outcome as a *verdict*: `Must`, `May` or
-//! `MustNot`. A *value* is the unique text that a step wrote, and is identified by that step's number (`model.now` for the
-//! current step). A `Sighting` is a reader, a way of reading, and a value.
+//! `MustNot`. A value is identified by the number of the step that wrote it (`model.now` for the current step). A `Sighting` is a
+//! reader, a way of reading, and a value.
 
 use std::sync::atomic::Ordering;
 

@@ -7,7 +7,7 @@
 //!
 //! For the same reason, an unread count is a range. Its lower end counts the messages that are certainly unread, and its upper
 //! end those that may be. A message is read if it precedes the step at which the reader marked the conversation as read or
-//! deleted it, or if the reader has replied since. The *badge* is the sum over the conversations that are not muted.
+//! deleted it, or if the reader has replied since. The badge is the sum over the conversations that are not muted.
 
 use std::ops::RangeInclusive;
 

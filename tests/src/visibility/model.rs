@@ -1,8 +1,7 @@
 //! The state of the model: what has happened in a life, as far as it decides who may see or do something. The steps change this
 //! state, and `rules.rs` derives from it what the server must, may or must not do.
 //!
-//! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote, such as a message or an avatar. Its
-//! `ValueId` is the step's number, which also serves as a time. A *route* is a way of reading values, for example an export.
+//! A `ValueId` is the number of the step that wrote the value, and also serves as a time.
 //!
 //! People and rooms are indexes into arrays, and `HOST` gives each person's host. There are three hosts: the local hosts A and B,
 //! and a remote server. `LOCALS` are the people on A and B.

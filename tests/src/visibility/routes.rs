@@ -1,12 +1,10 @@
 //! The routes by which somebody can read a value. A new route needs a variant, a request, and its rule in `rules.rs`.
 //!
-//! The visibility test lets several people take random *steps*, such as sending a message or leaving a room. After each, it reads
-//! as every person, and compares the result with a `Model` of who may see what. A `Life` is one such sequence of steps, and its
-//! `Site` has the servers.
+//! A life's `Site` has the servers.
 //!
-//! A *value* is the unique text of a message or profile field. Some routes bring values unasked (`streams`, push notifications
-//! and hooks), and the others need a request (`requests` and `Life::fetch`). A step is taken by `who`, and may concern `whom` or
-//! a `room`. Its *topic* is the part of the data that it can affect, so that the other parts need not be read again.
+//! Some routes bring values unasked (`streams`, push notifications and hooks), and the others need a request (`requests` and
+//! `Life::fetch`). A step is taken by `who`, and may concern `whom` or a `room`. Its *topic* is the part of the data that it can
+//! affect, so that the other parts need not be read again.
 //!
 //! A `Person` is an index, and `HOST` has each person's host. The *desk* is a person's main session. `FIRST` lists the first
 //! person of each local host, who also has a second session, the *tablet*.

@@ -10,9 +10,8 @@
 //! so `& must_if(c)` drops a requirement unless `c` holds. `is_clear_cut` means that no special case, such as a block or a
 //! contact policy, leaves the outcome open.
 //!
-//! A *value* is the unique text that a step wrote into a message or a profile. It is identified by the step's number, so values
-//! also serve as times, and `now` is the current step. A *route* is a way to read a value, such as the archive or a push
-//! notification. The routes that start with `Api` use a token for the reader's host, and `Card` is a vCard.
+//! A value is identified by the number of the step that wrote it, so values also serve as times, and `now` is the current step.
+//! The routes that start with `Api` use a token for the reader's host, and `Card` is a vCard.
 //!
 //! A person's `Standing` in a room has their affiliation (`rank`), a verdict on whether they are an occupant (`occupancy`), the
 //! time at which they `subscribed` with MUC/Sub, and the time `since` which they have been a member or a subscriber. They are

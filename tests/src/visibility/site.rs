@@ -1,7 +1,5 @@
 //! The servers that all lives of a run share: one with the hosts A and B, alone or as a cluster, and a remote one.
 //!
-//! A *life* is one random sequence of steps in the visibility test, which checks who gets to see which data.
-//!
 //! One HTTP endpoint plays three external programs: the push service, the filter `gate` that decides who may join a room, and the
 //! hook `copies` that gets the messages of host B. `serve` answers their calls.
 
@@ -30,7 +28,7 @@ pub struct Site {
     pub records: SharedRecords,
     /// The number of the next life, which keeps its names apart from those of other lives.
     pub lives: AtomicUsize,
-    /// The names of the *routes*, the ways in which data can reach a reader, on which leaks do not fail the test.
+    /// The names of the routes on which leaks do not fail the test.
     pub unchecked_routes: Vec<String>,
     /// Holds the task that runs `serve`, so that it stops when the site is dropped.
     receivers: tokio::task::JoinSet<()>,

@@ -5,10 +5,9 @@
 //! 3. It makes the request, and compares the outcome with the model's verdict.
 //! 4. It updates the model if the request has succeeded.
 //!
-//! A *life* is one random sequence of steps by a fixed set of people, and its *story* is the readable log that a failure prints.
-//! The *model* is the test's own record of the state, from which it predicts what is allowed and who may see what. After each
-//! step, the test reads the step's *topic*, the part of the data that the step can affect, and compares it with the model.
-//! *Shrinking* replays a failed life with fewer steps, so a step can come up in a state for which it was not drawn.
+//! A life's *story* is the readable log that a failure prints. After each step, the test reads the step's *topic*, the part of
+//! the data that the step can affect, and compares it with the model. *Shrinking* replays a failed life with fewer steps, so a
+//! step can come up in a state for which it was not drawn.
 //!
 //! A `Person` and a `RoomId` are indexes into the fixed lists of people and rooms. `FIRST` has the first person of each local
 //! host, and `ROOM_HOST` the host of each room.

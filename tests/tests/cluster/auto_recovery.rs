@@ -231,8 +231,7 @@ fn a_majority_is_replaced_only_if_it_has_lost_the_database_as_root() -> Result<(
             "a partition caused a recovery"
         );
 
-        // Now the old members lose the database too. The new one recovers, and must *fence* them: mark them as dead in the
-        // database, which then refuses their writes.
+        // Now the old members lose the database too. The new one recovers, and must fence them.
         cuts.extend(old.iter().map(|member| (member.address, network::DATABASE)));
         network.cut(&cuts)?;
         new.await_log("automatic recovery is armed")?;

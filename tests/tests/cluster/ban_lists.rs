@@ -1,6 +1,6 @@
 //! A member that starts gets the current ban lists from the keeper, even if their stored copies are behind.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
+//! `Cluster::await_keeper` returns the keeper's index.
 
 use std::time::{Duration, Instant};
 

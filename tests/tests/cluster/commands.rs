@@ -1,6 +1,6 @@
 //! Commands that name a member, run on another member, or collect the results of all.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
+//! `Cluster::await_keeper` returns the keeper's index.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;

@@ -1,7 +1,7 @@
 //! Tests remote domains, whose homes are spread over the members and can move.
 //!
-//! A remote domain's *home* is the member that serves its streams, and `pin` moves it. The first test federates with a second
-//! Eider. In the others, the test itself plays the remote server, on streams with stream management.
+//! `pin` moves a remote domain's home. The first test federates with a second Eider. In the others, the test itself plays the
+//! remote server, on streams with stream management.
 //!
 //! A remote server resends its unacknowledged messages after a stream breaks. A member cannot know whether a new stream follows a
 //! broken one on another member, so it *compares* the first messages even of a domain's first stream with those that their
@@ -248,7 +248,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     here.add_accounts(&user, PASSWORD).await?;
     pin(&cluster, REMOTE, keeper).await?;
     let mut first = open_remote_stream(&authority, here).await?;
-    // Before the heir takes over, it must *fence* the frozen member: make the database refuse it. This lock delays that.
+    // Before the heir takes over, it must fence the frozen member. This lock delays that.
     let mut database = PgConnection::connect(&cluster.dsn).await?;
     database
         .execute("BEGIN; LOCK TABLE member_fence IN EXCLUSIVE MODE")

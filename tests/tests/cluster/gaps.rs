@@ -1,7 +1,6 @@
 //! After a failover, a sleeping device resumes only if it has missed nothing.
 //!
-//! A *sleeping* device is disconnected, and its session waits to be resumed. The session's *mirror* is its backup on the member
-//! that takes over if the account's *home* fails. A *delivery debt* is a stored message that no client has acknowledged yet.
+//! A *sleeping* device is disconnected, and its session waits to be resumed.
 //!
 //! Four phones are disconnected when their home crashes. It has just committed a message from Romeo's desktop to Juliet, which
 //! no mirror has yet. Only Juliet's phone can resume, because the message is still a delivery debt, and is read from the
@@ -90,8 +89,8 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
             .await_balanced()
             .and_then(|_| cluster.wait_until_fault_tolerant())
     })?;
-    // The clients connect to the *keeper*, the member that serves components, and all accounts have their home on another one.
-    // The component therefore stays connected when the home crashes.
+    // The clients connect to the keeper, which serves components, and all accounts have their home on another member. The
+    // component therefore stays connected when the home crashes.
     let keeper = cluster.await_keeper()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];

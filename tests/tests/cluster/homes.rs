@@ -180,7 +180,7 @@ async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<
 async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
     // `return_seconds` (also named `reconnect_grace_seconds`) is the time that clients have to reconnect after their home has
     // crashed. Despite its section, it also applies to presence between local accounts. The time counts from the takeover by the
-    // *successor*, the account's next home. Once it has passed, the account's current home sends the unavailable presence.
+    // successor. Once it has passed, the account's current home sends the unavailable presence.
     let cluster = Cluster::start(3, "federation.return_seconds = 3")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let users = [

@@ -1,9 +1,8 @@
 //! Presence and occupant lists stay correct when homes move or fail.
 //!
-//! An account's or a room's *home* is the member that serves it. `pin` moves it to a given member, and waits for the move. A
-//! client can be connected to another member than its home. If the home is killed, `until_cut` waits until that member has closed
-//! the connection, and the client can then resume from its session's *mirror*, a backup on another member. `barrier` returns once
-//! the server has handled the client's earlier stanzas.
+//! `pin` moves an account's or a room's home to a given member, and waits for the move. A client can be connected to another
+//! member than its home. If the home is killed, `until_cut` waits until that member has closed the connection, and the client can
+//! then resume from its session's mirror. `barrier` returns once the server has handled the client's earlier stanzas.
 
 use std::time::Duration;
 
@@ -50,9 +49,9 @@ async fn subscribe(viewer: &mut Client, contact: &mut Client) -> Result<()> {
     contact.barrier().await
 }
 
-/// A *session record* is a database row from which the next home learns that it must send unavailable presence for a lost
-/// session. Without the record, a crash of the contact's home would leave the contact online for the viewer. A trigger delays the
-/// insert, so that presence which did not wait for it would arrive first.
+/// The next home learns from the session record that it must send unavailable presence for a lost session. Without the record, a
+/// crash of the contact's home would leave the contact online for the viewer. A trigger delays the insert, so that presence which
+/// did not wait for it would arrive first.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> Result<()> {
     let cluster = Cluster::start(2, "")?;

@@ -1,7 +1,7 @@
 //! Pubsub nodes have their homes on all members, and their subscribers miss nothing when a home moves or dies.
 //!
-//! A node's *home* is the member that sends its notifications. It notifies one *page* (batch) of subscribers at a time, and sends
-//! each other member one copy for all the subscribers there. `pin` moves the home of a node or an account to a given member.
+//! A node's home notifies one *page* (batch) of subscribers at a time, and sends each other member one copy for all the
+//! subscribers there. `pin` moves the home of a node or an account to a given member.
 //!
 //! Items are numbered. `feed::expect` reads a range of them, given as the first and the last number, and fails if one is missing,
 //! repeated or out of order.

@@ -1,7 +1,7 @@
 //! A company manages its users at an OpenID Connect provider. The provider's claims set each user's display name and groups.
 //!
 //! Only users in the group `Staff` may log in, those in `Admins` may sign in to the admin console through the provider, and the
-//! `Team-*` groups become shared roster groups. A *subject* is a user's id at the provider.
+//! `Team-*` groups become shared roster groups.
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};

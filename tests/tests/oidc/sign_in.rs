@@ -4,13 +4,13 @@
 //! redeems the code for a refresh token. It then redeems that token regularly, here twice a second, and disables the account when
 //! the provider refuses it. `provider.command` controls the test provider; `browse` plays the user's part there.
 //!
-//! A *subject* is a person at the provider. `anna#2` is another person with the name anna. `config` makes `bot` a local account,
-//! which nobody may sign in to through the provider.
+//! The subject `anna#2` is another person with the name anna. `config` makes `bot` a local account, which nobody may sign in to
+//! through the provider.
 //!
-//! A *ticket* is the account page's proof of a login. With it, `create` adds a *device password*, a password for one XMPP client.
-//! `scram` and `with_token` log in as anna with that password. `with_token` also gets a FAST token (XEP-0484), with which
-//! `by_token` logs in. `with_bearer` logs in with an access token from the provider instead. `ends` waits for a client's stream
-//! error, and `grows` waits until the provider has counted three more `refreshed` tokens or `failed` requests.
+//! With a ticket from the account page, `create` adds a device password. `scram` and `with_token` log in as anna with that
+//! password. `with_token` also gets a FAST token (XEP-0484), with which `by_token` logs in. `with_bearer` logs in with an access
+//! token from the provider instead. `ends` waits for a client's stream error, and `grows` waits until the provider has counted
+//! three more `refreshed` tokens or `failed` requests.
 
 use anyhow::{Context, Result};
 use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};

@@ -1,9 +1,9 @@
 //! A product's web service as the account source: which accounts are polled, and what the product's backend can do with an
 //! account before its first login.
 //!
-//! The server periodically asks the service whether its users still exist, and disables the accounts of those who do not. One
-//! pass through the accounts is a *round*. A service may have millions of users, so a round covers only the *active* accounts:
-//! those with a session or a push registration. Any other account is checked when it next logs in.
+//! The server periodically asks the service whether its users still exist, and disables the accounts of those who do not. A
+//! service may have millions of users, so a round of these checks covers only the accounts with a session or a push registration.
+//! Any other account is checked when it next logs in.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! `eider user import --match-groups`: next year's list.
 //!
 //! A school's classes are shared groups with rooms. The import recognises a class by its members, and proposes to rename it, so
-//! that 5a becomes 6a and keeps its room. *Leavers* are missing from the new list, and are disabled. Only confirmed changes are
-//! made. The administrator `head` is never a leaver, and `teacher` is spared by default because the whole group Staff is missing.
+//! that 5a becomes 6a and keeps its room. Leavers are disabled. Only confirmed changes are made. The administrator `head` is
+//! never a leaver, and `teacher` is spared by default because the whole group Staff is missing.
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Kind, Server};

@@ -1,8 +1,8 @@
 //! Tests cases specific to buckets: refused requests, the wrong bucket, and outages.
 //!
-//! A *slot* is an upload URL and a download URL (XEP-0363). With a bucket, the client uploads straight to a temporary key, so the
-//! server does not see the upload. It *finalises* the slot later, for example at the first download: it moves the file to its
-//! permanent key, and sets `stored_at` in the slot's row. Downloads are redirected to the bucket.
+//! With a bucket, the client uploads straight to a temporary key, so the server does not see the upload. It *finalises* the
+//! upload slot later, for example at the first download: it moves the file to its permanent key, and sets `stored_at` in the
+//! slot's row. Downloads are redirected to the bucket.
 //!
 //! `browser.exchange` uploads a file and downloads it, so the slot is finalised afterwards. `bench.files` lists the uploaded
 //! files in the bucket, and `until_files` waits until there are that many.

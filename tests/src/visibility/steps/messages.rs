@@ -1,8 +1,8 @@
 //! Steps that send and retract messages.
 //!
-//! A *life* is one random sequence of steps, which are applied both to real servers and to a *model* of who may see what. Each
-//! public function here is one kind of step. It makes a request, adds a sentence to the *story* that is printed after a failure
-//! (`narrate`), and records the effect in the model. `require!` ends the step without an error unless its condition holds.
+//! Each public function here is one kind of step. It makes a request, adds a sentence to the *story* that is printed after a
+//! failure (`narrate`), and records the effect in the model. `require!` ends the step without an error unless its condition
+//! holds.
 //!
 //! A step has random arguments: `who` acts on `whom` or `room`, and `via` says whether a client does so, or an administrator
 //! through the API or a command. The flag `on` is true two times out of three, and selects a variant. A function gets the step as
@@ -13,9 +13,8 @@
 //! that *verdict*. Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must`
 //! and `false` as `MustNot`.
 //!
-//! Each message has a unique text, its *value*, which is identified by the number of the step that sent it. `model.now` is the
-//! number of the current step. A message is *lost* for a person once it must no longer appear in that person's archive or offline
-//! messages.
+//! Each message's value is identified by the number of the step that sent it. `model.now` is the number of the current step. A
+//! message is *lost* for a person once it must no longer appear in that person's archive or offline messages.
 
 use super::rooms::{choose_manager, requires_rank};
 use super::*;

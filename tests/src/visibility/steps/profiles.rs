@@ -4,8 +4,7 @@
 //! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
 //!
-//! Each step writes a unique text, its *value*. The *diary* is a made-up PEP node.
-//! `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
+//! The *diary* is a made-up PEP node. `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
 //!
 //! The model keeps a `Profile` for each value, under the number of the step that wrote it (`model.now`). From these it later
 //! decides who may see the value. Its flag `is_in_card` says that an avatar must also be shown in its owner's vCard. That is
