@@ -1,5 +1,5 @@
 //! Sends stanzas on behalf of an account, for operations that do what a client could do itself, such as editing a roster. Such an
-//! operation runs on the account's home, the cluster member that serves it.
+//! operation runs on the account's home.
 
 use eider_base::errors::{UNKNOWN, unconfirmed};
 use eider_storage::Timestamp;

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 /// Enough rooms to keep the pool busy, and few enough that a login waits only briefly.
 const AT_ONCE: usize = 16;
 /// How long a closing room waits for its turn before it writes anyway. While the database hangs, every turn lasts until a
-/// timeout, and the room's slot (the group of rooms and accounts that move together) is unavailable until the room has closed.
+/// timeout, and the room's slot is unavailable until the room has closed.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Permission to use the database, until it is dropped.

@@ -14,7 +14,7 @@ use tokio::sync::broadcast::{self};
 
 use super::requests::purpose;
 
-/// The first byte of a wire (a byte stream between members) that carries results of login attempts.
+/// The first byte of a wire that carries results of login attempts.
 pub const FAILED_LOGINS: u8 = b'f';
 
 /// How often new results are sent.

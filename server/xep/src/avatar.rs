@@ -60,7 +60,7 @@ pub struct Avatars {
     presence: Weak<Presence>,
     /// The hash of each account's avatar, cached for [`Avatars::current`].
     hashes: Cache<AccountId, Option<Arc<str>>>,
-    /// Whether strangers (users who are not contacts) may see each account's avatar.
+    /// Whether strangers may see each account's avatar.
     public: Cache<AccountId, bool>,
 }
 

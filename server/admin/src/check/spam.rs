@@ -1,4 +1,4 @@
-//! Reports hosts whose new accounts have used up their shared daily limit on writing to strangers (non-contacts).
+//! Reports hosts whose new accounts have used up their shared daily limit on writing to strangers.
 
 use eider_config::Config;
 

@@ -1,5 +1,5 @@
-//! Sets and clears a host's option `keep_together`, which puts all its accounts and rooms into one slot (the unit that is
-//! assigned to a cluster member). Two members must never serve the host while they disagree about its slots.
+//! Sets and clears a host's option `keep_together`, which puts all its accounts and rooms into one slot. Two members must never
+//! serve the host while they disagree about its slots.
 //!
 //! Members learn of a change at different times, and any of them can begin to serve a host through its configuration file. So the
 //! option changes only while the host's row is in the state `erasing`, in which no member begins to serve it, and all running

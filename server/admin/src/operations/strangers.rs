@@ -1,4 +1,4 @@
-//! The operation that shows how many strangers (non-contacts) each new account has contacted. These accounts share a spam limit.
+//! The operation that shows how many strangers each new account has contacted. These accounts share a spam limit.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
-//! Sends the staged records to the server, grouped by owner (an account or a room). The server skips records that it already has,
-//! so any request can be repeated.
+//! Sends the staged records to the server, grouped by owner. The server skips records that it already has, so any request can be
+//! repeated.
 //!
 //! *Staged* records are those read from the old server into a temporary store, `Staging`. It also keeps the report: `settle`
 //! counts a record's outcome, and `remark` adds a warning. An `Origin` is the file and line that a record came from.

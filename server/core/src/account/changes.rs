@@ -283,7 +283,7 @@ impl AccountChanges {
         }
     }
 
-    /// Does the work of [`AccountChanges::kick`] on the account's home, the cluster member that serves it.
+    /// Does the work of [`AccountChanges::kick`] on the account's home.
     pub async fn kick_locally(&self, jid: &Jid, reason: Kick) -> usize {
         let mut handles = self.sessions.of(jid.bare_str());
         handles.retain(|handle| {

@@ -1,5 +1,5 @@
-//! Limits the hook events that wait in the database. The keeper (the cluster member that does maintenance) counts them
-//! periodically and drops the oldest, so that a hook that is down never slows or refuses messages.
+//! Limits the hook events that wait in the database. The keeper counts them periodically and drops the oldest, so that a hook
+//! that is down never slows or refuses messages.
 
 use std::time::Duration;
 

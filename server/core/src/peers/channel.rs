@@ -1,5 +1,4 @@
-//! A channel: the stream of frames from this run (one process of a cluster member) to another. Frames arrive once and in order
-//! for as long as both processes live.
+//! A channel: the stream of frames from this run to another. Frames arrive once and in order for as long as both processes live.
 //!
 //! A channel survives the connections that carry it. The receiver reports how many bytes it has received, at the start of each
 //! connection and at intervals. The sender keeps the unconfirmed bytes, and resends them on the next connection.

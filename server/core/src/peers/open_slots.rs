@@ -1,4 +1,4 @@
-//! Tracks which slots (groups of accounts and rooms) this cluster member serves, and how much work is running in each.
+//! Tracks which slots this cluster member serves, and how much work is running in each.
 //!
 //! Work holds a [`SlotGuard`]. A slot moves to another member only after all its guards are dropped.
 

@@ -1,5 +1,5 @@
-//! Finds the run (process of a cluster member) that would take over a slot if this one failed. That successor keeps copies of the
-//! slot's sessions, called mirrors, and this file sends their updates.
+//! Finds the run that would take over a slot if this one failed. That successor keeps copies of the slot's sessions, called
+//! mirrors, and this file sends their updates.
 
 use std::sync::atomic::Ordering;
 

@@ -1,5 +1,5 @@
-//! Hands an authenticated stream to the account's home, the cluster member that serves the account. All state of the stream is
-//! transferred, but the socket stays on the member that accepted it.
+//! Hands an authenticated stream to the account's home. All state of the stream is transferred, but the socket stays on the
+//! member that accepted it.
 
 use std::borrow::Cow;
 use std::future::poll_fn;

@@ -1,5 +1,4 @@
-//! The requests inside a SASL2 login: resumption (XEP-0198 §9) and Bind 2 (XEP-0386). Only the account's home, the cluster member
-//! that serves the account, can answer them.
+//! The requests inside a SASL2 login: resumption (XEP-0198 §9) and Bind 2 (XEP-0386). Only the account's home can answer them.
 
 use eider_config::{Config, Host};
 use eider_xmpp::element::Element;

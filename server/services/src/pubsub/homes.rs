@@ -1,8 +1,7 @@
 //! Decides which cluster member sends the queued notifications of a pubsub node, and hands that work over to another.
 //!
-//! Each node belongs to a slot (a partition of the cluster), and the member that serves the slot is the node's home. Only the
-//! home sends its notifications. Requests can run on any member, because each is one database transaction, and then wake the
-//! home.
+//! Each node belongs to a slot, and the member that serves the slot is the node's home. Only the home sends its notifications.
+//! Requests can run on any member, because each is one database transaction, and then wake the home.
 
 use std::time::Duration;
 

@@ -38,7 +38,7 @@ impl AccountChanges {
         Ok(reply.ok_or_else(no_answer)??)
     }
 
-    /// Does the work of [`AccountChanges::redeem`] on the account's home, the cluster member that serves it.
+    /// Does the work of [`AccountChanges::redeem`] on the account's home.
     ///
     /// # Errors
     /// As for [`AccountChanges::redeem`].

@@ -1,7 +1,7 @@
 //! Periodically checks accounts against their host's account source, such as LDAP. It disables those that the source no longer
 //! allows, and enables those that it allows again.
 //!
-//! It runs on the keeper, the one cluster member that does maintenance. It stores no state, so a new keeper starts a new round.
+//! It runs on the keeper. It stores no state, so a new keeper starts a new round.
 //!
 //! A misconfigured source reports every user as absent, and must not lock everybody out. A *round* therefore has up to two
 //! *passes* through a host's accounts. The first disables no absent account until the source has recognised somebody, and counts
