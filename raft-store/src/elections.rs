@@ -47,7 +47,7 @@ const VOTE_PROMISE_TIME: Duration = Duration::from_millis(400);
 const VOTE_TIMEOUT: Duration = Duration::from_millis(880);
 /// An upper limit on the size of the entries that a new leader appends itself: its first entry and a membership.
 const FIRST_ENTRY_BYTES: usize = 4 << 10;
-/// How often a learner (a member that is not a voter) checks whether it has been promoted.
+/// How often a learner checks whether it has been promoted.
 const LEARNER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sends heartbeats and holds elections until the Raft core stops.

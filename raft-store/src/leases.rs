@@ -1,4 +1,4 @@
-//! Leases. Each run (one lifetime of a member's process) renews its lease with the leader, or else is declared dead.
+//! Leases. Each run renews its lease with the leader, or else is declared dead.
 //!
 //! Leases are the only guarantee that depends on clocks. `ledger` explains why a holder stops using its lease before it can be
 //! declared dead. Heartbeats confirm grants, so a renewal needs no extra round trip. The leader's own lease is extended by the

@@ -7,7 +7,7 @@
 //! notified, so loss in one direction closes it on both sides. The traffic connection may be silent for 15 s, but also closes when
 //! the connection for calls does.
 //!
-//! Two live runs (processes) with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
+//! Two live runs with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
 //!
 //! In this crate, the *link* is a member's connections to all its peers, and a *channel* is a named stream of the application's
 //! frames on one connection. The server's links and channels, which the glossary defines, are built on top of them.

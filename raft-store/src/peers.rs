@@ -10,7 +10,7 @@ use crate::state::Members;
 /// A change in another member's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Peer {
-    /// A run (process) of the member has registered.
+    /// A run of the member has registered.
     Up {
         member: MemberId,
         incarnation: Incarnation,

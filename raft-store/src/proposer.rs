@@ -1,6 +1,5 @@
-//! Group commit. The leader combines all queued proposals (writes) into one log entry. At most two entries are in flight, so that
-//! syncing the second overlaps with committing the first. A follower forwards its proposals to the leader instead, one batch at a
-//! time.
+//! Group commit. The leader combines all queued proposals into one log entry. At most two entries are in flight, so that syncing
+//! the second overlaps with committing the first. A follower forwards its proposals to the leader instead, one batch at a time.
 //!
 //! Callers get their results when the entry is applied (`waiters`). Until then, the queue keeps each of this process's proposals,
 //! even after it has been taken for a batch. If the leader or term changes, or a forward gets no reply, each unanswered proposal

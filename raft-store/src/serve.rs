@@ -1,4 +1,4 @@
-//! Serves peers: provides this member's hello (the first message on a connection), checks theirs, and dispatches requests.
+//! Serves peers: provides this member's hello, checks theirs, and dispatches requests.
 //!
 //! A new process must *register* with the leader, which gives it an incarnation. The process names itself by a random nonce, so
 //! that a repeated registration is recognised. `formats` is the lowest and highest version of the cluster's data format that a

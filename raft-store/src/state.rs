@@ -72,7 +72,7 @@ pub struct State {
     map: Map,
     /// The number of keys of each owner, and the dead owners whose keys still have to be removed.
     owners: Owners,
-    /// The recent proposal results of each live incarnation (member process). Dead incarnations have no entry.
+    /// The recent proposal results of each live incarnation. Dead incarnations have no entry.
     windows: BTreeMap<Incarnation, Arc<Window>>,
     members: Arc<Members>,
     revision: Revision,

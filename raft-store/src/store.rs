@@ -84,7 +84,7 @@ pub enum WriteOutcome {
 /// A result for each write of a batch, in order.
 pub type BatchOutcome = Vec<Result<WriteOutcome, Refusal>>;
 
-/// The outcome of a proposal (a write or batch) that failed with [`Error::Unknown`].
+/// The outcome of a proposal that failed with [`Error::Unknown`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resolution {
     /// It was applied, once. A `Conflict` here always contains `None`, because the proposal's keys are no longer known.
@@ -138,8 +138,8 @@ impl Store {
         })
     }
 
-    /// Waits until this run (this process) is registered and can read and write, and until the founding record is known not to
-    /// name another cluster. An unavailable record does not block this.
+    /// Waits until this run is registered and can read and write, and until the founding record is known not to name another
+    /// cluster. An unavailable record does not block this.
     pub async fn ready(&self, deadline: Instant) -> Result<Incarnation, Error> {
         let outcome = timeout_at(deadline, self.0.waiters.registered()).await;
         match outcome.map_err(|_| Error::NoQuorum)? {

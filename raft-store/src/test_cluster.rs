@@ -208,7 +208,7 @@ impl Link for FabricLink {
     fn close(&self) {}
 }
 
-/// One run (process) of a member.
+/// One run of a member.
 pub(crate) struct Member {
     pub(crate) id: MemberId,
     pub(crate) disk: SimDisk,

@@ -1,4 +1,4 @@
-//! Tracks the callers that wait for the results of proposals (writes) made by this run, that is, by this process.
+//! Tracks the callers that wait for the results of proposals made by this run.
 //!
 //! Every member applies every entry, so a proposal's result is computed locally. Callers therefore read their own writes, and a
 //! lost reply does no harm. If a snapshot replaces the entry, the result is taken from the run's window in the snapshot.

@@ -1,6 +1,6 @@
 //! The model of who may see what, with fixed seeds. `target/debug/visibility` runs it with new ones.
 //!
-//! A *life* is a random sequence of steps by six people. After each step, what they can read is compared with the model.
+//! After each step of a life, what its six people can read is compared with the model.
 
 use anyhow::Result;
 use clap::Parser as _;

@@ -1,4 +1,4 @@
-//! The information that a member registers in the log at the start of each run (one lifetime of its process).
+//! The information that a member registers in the log at the start of each run.
 
 use super::maybe_incarnation;
 use crate::codec::{self, Reader, Writer};

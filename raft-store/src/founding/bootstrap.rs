@@ -43,7 +43,7 @@ impl Bootstrap {
     }
 
     /// Selects the cluster and initialises it if this member is the founder. Then monitors the founding record forever, and
-    /// contacts the discovered addresses until this run (this process) is registered.
+    /// contacts the discovered addresses until this run is registered.
     async fn bootstrap(self) -> Result<Infallible, String> {
         let parts = self.selector.parts.clone();
         let (link, tracker) = (self.selector.link.clone(), self.selector.tracker.clone());

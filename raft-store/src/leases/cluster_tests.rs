@@ -1,4 +1,4 @@
-//! Leases in a cluster: no run (member process) holds its lease after others have declared it dead.
+//! Leases in a cluster: no run holds its lease after others have declared it dead.
 //!
 //! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. If a run has a
 //! failure timeout and its renewals are that late, its lease is at first only `Suspended`: the run must not use it, but holds it

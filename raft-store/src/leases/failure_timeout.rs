@@ -1,4 +1,4 @@
-//! The failure timeout lets a run (one process of a member) agree to be declared dead sooner than after [`LEASE`].
+//! The failure timeout lets a run agree to be declared dead sooner than after [`LEASE`].
 //!
 //! The run obeys its timeout from the start, and announces it in a key that it owns. A leader that has not applied that key, or is
 //! too old to know it, waits for the whole lease. Members therefore need not agree on a value.

@@ -1,4 +1,4 @@
-//! The leader's lease duties: granting renewals, declaring silent runs (member processes) dead, and removing their keys.
+//! The leader's lease duties: granting renewals, declaring silent runs dead, and removing their keys.
 //!
 //! A *lease* is a run's right to serve, which it must keep renewing with the leader. The `ledger` records when each run last
 //! renewed, and decides when it has been silent for too long. That is after a whole lease or, if the run has announced a shorter

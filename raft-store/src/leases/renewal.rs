@@ -1,4 +1,4 @@
-//! Renews the lease of this run (this process) with the leader, which may be this member.
+//! Renews the lease of this run with the leader, which may be this member.
 //!
 //! A lease shows that the run is alive, and the leader declares a run dead if it does not renew in time. The lease counts from
 //! when a renewal was sent, not from when its grant arrived, because the leader may have granted it at any moment in between.

@@ -1,4 +1,4 @@
-//! Channels carry frames of bytes, in order and without replies, to and from one run (one process) of a peer.
+//! Channels carry frames of bytes, in order and without replies, to and from one run of a peer.
 //!
 //! A channel has a name and, in each direction, a byte credit that its reader returns as it reads, so a slow reader blocks only
 //! its own channel. Opening a channel grants the first credit, so nothing is sent without a reader. A channel closes with its

@@ -1,5 +1,5 @@
-//! The encoding of requests, replies and hellos (the first message on a connection). A message is one byte for its kind, followed
-//! by its fields. Trailing bytes are an error.
+//! The encoding of requests, replies and hellos. A message is one byte for its kind, followed by its fields. Trailing bytes are
+//! an error.
 
 mod reply;
 mod request;

@@ -1,5 +1,4 @@
-//! The key with which a run (one process of a member) announces its planned stop. The leader then moves that member's vote to one
-//! that stays.
+//! The key with which a run announces its planned stop. The leader then moves that member's vote to one that stays.
 //!
 //! The key must outlast the run, so it has no owner, and its value names the run. Later announcements delete outdated keys.
 

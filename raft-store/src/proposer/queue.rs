@@ -1,5 +1,5 @@
-//! The queue of proposals (writes) for the log. Those of this process stay until they are answered. On the leader it also holds
-//! proposals forwarded by other members and internal commands, which their senders retry.
+//! The queue of proposals for the log. Those of this process stay until they are answered. On the leader it also holds proposals
+//! forwarded by other members and internal commands, which their senders retry.
 //!
 //! `own` stores this process's proposals for as long as their callers hold a `QueueGuard`. `waiting` is the order in which
 //! proposals are sent. The *proposer* task takes a `Batch` from its front, and appends it to the log if this member leads, or

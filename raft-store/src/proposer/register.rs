@@ -1,5 +1,5 @@
-//! Registers this run (this process) in the log, directly if it leads and otherwise through the leader. The index of that entry
-//! becomes the run's id, its incarnation.
+//! Registers this run in the log, directly if it leads and otherwise through the leader. The index of that entry becomes the
+//! run's id, its incarnation.
 //!
 //! A registration ends the member's previous run. The request contains this run's random nonce, so a repeated request gets the
 //! same answer. It also names the member's latest incarnation, from a linearizable read, and is refused (*superseded*) if that is

@@ -1,5 +1,5 @@
-//! Tests how proposals (writes) are batched: by the leader into log entries, and by a follower into *forwards* to the leader.
-//! `cluster` starts one voter per listed clock drift on the simulated network (`Fabric`). The first one leads.
+//! Tests how proposals are batched: by the leader into log entries, and by a follower into *forwards* to the leader. `cluster`
+//! starts one voter per listed clock drift on the simulated network (`Fabric`). The first one leads.
 
 use tokio::time::{Duration, sleep};
 

@@ -1,5 +1,5 @@
-//! Tracks each peer's promises: its highest vote, and the highest committed entry that it has acknowledged. A run (process) that
-//! reports less in its hello message has lost data, or was started from an old copy of its disk.
+//! Tracks each peer's promises: its highest vote, and the highest committed entry that it has acknowledged. A run that reports
+//! less in its hello message has lost data, or was started from an old copy of its disk.
 //!
 //! openraft would simply refill such a log (`progress/entry/mod.rs:150`), although a majority may have depended on the lost
 //! entries. Instead the member is barred: all traffic with it is blocked, and it can return only as a new member. At first only

@@ -1,4 +1,4 @@
-//! Applies a log entry to the state: first its proposals (writes) in order, then its [`InternalCommand`], if any.
+//! Applies a log entry to the state: first its proposals in order, then its [`InternalCommand`], if any.
 //!
 //! Orphaned keys stay readable until `CleanUp` commands remove them.
 

@@ -1,4 +1,4 @@
-//! The registered members with their latest runs (processes), and the ids of permanently removed members (tombstones).
+//! The registered members with their latest runs, and the ids of permanently removed members (tombstones).
 //!
 //! A run's registration carries a random *nonce*, by which a repeated request is recognised. It also names the member's `latest`
 //! incarnation that the run knows of, so that a delayed request cannot end a later run.

@@ -43,7 +43,7 @@ impl State {
         }
     }
 
-    /// The live incarnations (member processes), each with its recent proposal results.
+    /// The live incarnations, each with its recent proposal results.
     pub(crate) fn windows(&self) -> impl Iterator<Item = (Incarnation, &Window)> {
         self.windows.iter().map(|(id, window)| (*id, &**window))
     }

@@ -1,5 +1,5 @@
-//! A sliding window over the recent proposal results of one incarnation (one process of a member). A proposal that is resent gets
-//! its earlier result instead of being applied twice.
+//! A sliding window over the recent proposal results of one incarnation. A proposal that is resent gets its earlier result
+//! instead of being applied twice.
 //!
 //! A result takes 16 bytes per write, because a conflict stores only the key's revision. The caller reads the value
 //! from the local state, which has that revision or a later one.

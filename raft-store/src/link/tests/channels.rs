@@ -1,4 +1,4 @@
-//! Tests the ordering and flow control of channels, and the dropping of frames from dead runs (member processes).
+//! Tests the ordering and flow control of channels, and the dropping of frames from dead runs.
 //!
 //! `near` is a channel's end on member A, and `far` its end on B. A sender may send only as many bytes as the reader has granted
 //! it, which is its *credit*. Opening a channel grants the peer `CHANNEL_BYTES` (4 MiB), and the reader returns credit whenever

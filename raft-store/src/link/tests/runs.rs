@@ -1,4 +1,4 @@
-//! Tests how links handle several runs (processes) of one member, after a restart or from a copied disk, and refusals.
+//! Tests how links handle several runs of one member, after a restart or from a copied disk, and refusals.
 //!
 //! A run is identified by the nonce in its hello message: 20 for B's first run, and 21 for its second. Closing a node's `gate`
 //! pauses it like SIGSTOP. `two_nodes` starts members A and B. A healthy link between them has two connections (`streams`).
