@@ -4,6 +4,7 @@
 pub mod charts;
 pub mod conditions;
 mod families;
+mod heap;
 pub mod history;
 mod hosts;
 pub mod memory;
@@ -307,6 +308,10 @@ metrics! {
     pub memory_limit_bytes: Sampled = sampled(&[]),
     /// Resident memory of the process, in bytes.
     resident_bytes: Sampled = sampled(&[]),
+    /// Memory that is allocated and not freed, in bytes. If it keeps growing under a steady load, there is a leak.
+    heap_bytes: Sampled = sampled(&[]),
+    /// Asynchronous tasks that have not ended, for example sessions and rooms.
+    tasks: Sampled = sampled(&[]),
     /// File descriptors that the process has open.
     open_files: Sampled = sampled(&[]),
     /// CPU time that the process has used, in seconds.

@@ -3,13 +3,10 @@
 //! *Occupied* memory is the process's heap, resident or swapped out, plus the kernel's memory for its connections. The page cache
 //! does not count, because the kernel reclaims it.
 //!
-//! *Used* memory is the occupied memory minus the *freed* memory, which the allocator keeps for reuse. The heap hardly shrinks
-//! when sessions end, so without this correction a server that was full once would stay full. `FreedMemory` estimates the freed
-//! part from how far the number of sessions and connections has fallen since the heap was last fully used.
+//! *Used* memory is the occupied memory minus what the allocator reports as reusable.
 //!
 //! New sessions are refused while the used memory is at `FULL_PERCENT` of the limit or above.
 
-mod freed;
 mod system;
 
 use std::path::Path;
@@ -17,18 +14,18 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use self::freed::FreedMemory;
 use self::system::Reading;
 use super::Metrics;
+use super::heap::{self, Heap};
 
 /// The limit's name in metrics.
 pub const LIMIT_NAME: &str = "memory";
 
 /// New sessions are refused at this share of the limit. The rest is for traffic, logins in progress and the binary's code.
 const FULL_PERCENT: u64 = 85;
-/// Freed memory is only an estimate, so it counts as used once the process occupies this share of the limit. The allocator may
-/// never go below that again, so the stop ends when a third is free, which takes the loss of about half of the sessions.
-const HARD_STOP_PERCENT: u64 = 95;
+/// A gap in the heap fits only allocations of a similar size, so new sessions may still need new pages. From this share of the
+/// limit, gaps therefore count as used, unless they are a third of the occupied memory.
+const NO_RISK_PERCENT: u64 = 95;
 
 /// The memory that is set aside for each connection that has not logged in yet.
 const LOGIN_BYTES: u64 = 64 * 1024;
@@ -50,15 +47,17 @@ pub struct MemoryUse {
 }
 
 impl MemoryUse {
-    fn new(limit: u64, occupied: u64, freed: u64) -> Self {
-        // So close to the limit, a wrong estimate could exhaust the memory. The *hard stop* therefore ignores the freed memory,
-        // which makes the server count as full. It cannot wait for `occupied` to fall, because that may never happen, so it also
-        // ends when the estimate reaches a third of `occupied`.
-        let is_at_hard_stop = occupied >= share(limit, HARD_STOP_PERCENT) && freed < occupied / 3;
-        let freed = if is_at_hard_stop { 0 } else { freed };
+    fn new(limit: u64, occupied: u64, heap: Heap) -> Self {
+        // The allocator also counts pages that were never touched, and so occupy nothing.
+        let reusable = heap.reusable.min(occupied.saturating_sub(heap.live));
+        let is_risky = occupied >= share(limit, NO_RISK_PERCENT) && reusable < occupied / 3;
         Self {
             limit,
-            used: occupied.saturating_sub(freed),
+            used: if is_risky {
+                occupied
+            } else {
+                occupied - reusable
+            },
             max: share(limit, FULL_PERCENT).max(1),
         }
     }
@@ -86,7 +85,7 @@ pub(super) struct Meter(Mutex<MeterState>);
 struct MeterState {
     reading: Option<Reading>,
     read_at: Option<Instant>,
-    freed: FreedMemory,
+    heap: Heap,
     warned_at: Option<Instant>,
 }
 
@@ -104,17 +103,16 @@ impl Metrics {
             .is_none_or(|at| at.elapsed() >= READING_MAX_AGE)
         {
             let connections = self.connections.get().try_into().unwrap_or(0);
-            let sessions: u64 = self.sessions.get().try_into().unwrap_or(0);
             // Reading fails while the process is out of file descriptors. The previous reading then stays in use.
             if let Some(reading) = system::read(Path::new("/"), connections) {
-                state.freed.update(reading.heap, sessions + connections);
+                state.heap = heap::read().unwrap_or_default();
                 state.reading = Some(reading);
             }
             state.read_at = Some(Instant::now());
         }
         let reading = state.reading?;
         let limit = configured_limit.unwrap_or(reading.limit);
-        Some(MemoryUse::new(limit, reading.occupied, state.freed.bytes()))
+        Some(MemoryUse::new(limit, reading.occupied, state.heap))
     }
 
     /// Whether a new session fits into memory. If not, a warning is logged once a minute.
@@ -146,15 +144,24 @@ mod tests {
 
     #[test]
     fn freed_memory_is_available_unless_the_process_nears_its_limit() {
-        let is_full = |occupied, freed| MemoryUse::new(1_000, occupied, freed).percent() >= 100.0;
-        assert!(!is_full(840, 0) && is_full(850, 0));
-        assert!(!is_full(900, 100) && is_full(950, 300));
-        assert!(!is_full(990, 400));
+        let is_full = |occupied, live, reusable| {
+            MemoryUse::new(1_000, occupied, Heap { live, reusable }).percent() >= 100.0
+        };
+        assert!(!is_full(840, 800, 0) && is_full(850, 800, 0));
+        assert!(!is_full(900, 700, 100) && is_full(950, 600, 300));
+        assert!(!is_full(990, 500, 400));
+        assert!(is_full(900, 880, 100));
     }
 
     #[test]
     fn some_logins_are_possible_even_above_the_limit() {
-        assert_eq!(MemoryUse::new(256 << 20, 192 << 20, 0).logins_max(), 1_024);
-        assert_eq!(MemoryUse::new(1, 192 << 20, 0).logins_max(), LOGINS_MIN);
+        assert_eq!(
+            MemoryUse::new(256 << 20, 192 << 20, Heap::default()).logins_max(),
+            1_024
+        );
+        assert_eq!(
+            MemoryUse::new(1, 192 << 20, Heap::default()).logins_max(),
+            LOGINS_MIN
+        );
     }
 }

@@ -28,6 +28,13 @@ impl Metrics {
         if let Some(bytes) = resident_bytes() {
             self.resident_bytes.set(&[], bytes as f64);
         }
+        if let Some(heap) = super::heap::read() {
+            self.heap_bytes.set(&[], heap.live as f64);
+        }
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            self.tasks
+                .set(&[], runtime.metrics().num_alive_tasks() as f64);
+        }
         if let Some(files) = open_files() {
             self.open_files.set(&[], files as f64);
             self.limit(

@@ -34,9 +34,7 @@ const HIERARCHIES: [Hierarchy; 2] = [
 /// The kernel's view of the process, in bytes.
 #[derive(Clone, Copy)]
 pub(super) struct Reading {
-    /// Its anonymous memory, resident or swapped out.
-    pub heap: u64,
-    /// `heap`, and the kernel's memory for its connections.
+    /// Its anonymous memory, resident or swapped out, and the kernel's memory for its connections.
     pub occupied: u64,
     /// The most that it can occupy beside the other processes of the machine and of its cgroups.
     pub limit: u64,
@@ -58,11 +56,7 @@ pub(super) fn read(root: &Path, connections: u64) -> Option<Reading> {
         .iter()
         .filter_map(|hierarchy| hierarchy.lowest_limit(root, &cgroups, resident))
         .fold(machine_limit, u64::min);
-    Some(Reading {
-        heap,
-        occupied,
-        limit,
-    })
+    Some(Reading { occupied, limit })
 }
 
 impl Hierarchy {
