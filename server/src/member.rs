@@ -21,6 +21,7 @@ mod replacement;
 mod requests;
 mod saved_pins;
 pub(crate) mod server_streams;
+mod shedding;
 mod unsupported;
 
 use std::pin::pin;
@@ -109,6 +110,8 @@ struct Member {
     /// The earliest time at which the next client of a failed home may be disconnected.
     pub next_disconnect: Mutex<Instant>,
     pub redirects: Redirects,
+    /// Each notification closes one connection whose resumable session has moved to another member.
+    shed_connection: tokio::sync::Notify,
     bosh: OnceCell<Arc<Bosh>>,
 }
 
@@ -142,6 +145,8 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let (election, rebalancer) = started.map_err(|e| Error::system("the cluster")(e.into()))?;
     let _ = member.cluster_commands.rebalancer.set(rebalancer.clone());
     auto_recovery::start_tasks(&member, &joined, recovery);
+    let stop = member.setup.lifecycle.soft_stop().clone();
+    tasks::spawn(stop.run_until_cancelled_owned(shedding::run(member.clone())));
     exit_on_lease_loss(&joined.runtime, &member, joined.store.clone(), joined.fatal);
 
     let setup = &member.setup;
@@ -252,6 +257,7 @@ async fn build_member(
         cluster_commands,
         store: joined.store.clone(),
         next_disconnect: Mutex::new(Instant::now()),
+        shed_connection: tokio::sync::Notify::new(),
         bosh: OnceCell::new(),
         setup,
     });

@@ -39,7 +39,7 @@ type OneLabel = [(&'static str, &'static str); 1];
 type TwoLabels = [(&'static str, &'static str); 2];
 
 /// Increments a gauge until it is dropped, which includes a panic.
-#[derive(Debug)]
+#[derive(Debug, Debug)]
 pub struct Counted(Level);
 
 impl Counted {

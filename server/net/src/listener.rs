@@ -73,7 +73,7 @@ pub async fn serve<B, N, S, F>(
     let accepting = bound.accept(open, rate, |socket, peer| {
         let settings = settings();
         let permit = match limits.accept(&settings) {
-            Ok(permit) => permit,
+            Ok(permit) => permit.counted_in(Counted::new(&parts.metrics.connections)),
             Err(refusal) => {
                 parts.metrics.refused(refusal.as_str());
                 return;
@@ -86,7 +86,7 @@ pub async fn serve<B, N, S, F>(
             at: Instant::now(),
             via_proxy: false,
         };
-        let open = Counted::new(&parts.metrics.connections);
+
         let (parts, begin, serve) = (parts.clone(), begin.clone(), serve.clone());
         // This future is boxed before the task is spawned, and freed before the session runs. The task of an idle connection
         // therefore holds only the session, and no state of the negotiation.
@@ -105,7 +105,6 @@ pub async fn serve<B, N, S, F>(
             }
         });
         tasks.spawn(async move {
-            let _open = open;
             if let Some(session) = session.await {
                 session.await;
             }

@@ -73,7 +73,12 @@ type Session = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// What this member does with a client: serve it, relay it to another member, or disconnect it.
 enum ClientHandling {
     Session(Session),
-    Relay(Transport, WireEnd),
+    Relay {
+        client: Transport,
+        home: WireEnd,
+        /// Whether the session is known to be resumable. A member learns that only when the session moves.
+        is_resumable: bool,
+    },
     Disconnect,
 }
 
@@ -101,15 +106,20 @@ impl Member {
     /// routes the client again.
     async fn drive(self: Arc<Self>, mut routing: BoxFuture<'static, ClientHandling>) {
         loop {
-            let (mut client, home) = match routing.await {
+            let (mut client, home, is_resumable) = match routing.await {
                 ClientHandling::Session(session) => return session.await,
-                ClientHandling::Relay(client, home) => (client, home),
+                ClientHandling::Relay {
+                    client,
+                    home,
+                    is_resumable,
+                } => (client, home, is_resumable),
                 ClientHandling::Disconnect => return,
             };
             let stop = self.setup.lifecycle.soft_stop().clone();
             let returned = tokio::select! {
                 returned = eider_cluster::relay(&mut client, home) => returned,
                 () = stop.cancelled() => None,
+                () = self.until_shed(is_resumable) => None,
             };
             // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state. Without
             // that, the relay has ended for good, for example because the home has failed.
@@ -118,6 +128,15 @@ impl Member {
                 return self.pace_disconnect().await;
             };
             routing = Box::pin(self.clone().route_forwarded(state, revision, client));
+        }
+    }
+
+    /// Boxed, so that other connections need no memory for it.
+    fn until_shed(&self, is_resumable: bool) -> BoxFuture<'_, ()> {
+        if is_resumable {
+            Box::pin(self.shed_connection.notified())
+        } else {
+            Box::pin(std::future::pending())
         }
     }
 
@@ -205,6 +224,10 @@ impl Member {
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return ClientHandling::Session(Box::pin(bind::send_on(authenticated, address)));
         }
+        let is_resumable = authenticated
+            .moved_session
+            .as_ref()
+            .is_some_and(|moved| moved.is_resumable);
         let (state, client) = authenticated.into_handover();
         let payload = [&view.revision.to_be_bytes()[..], &state].concat();
         if can_give_back {
@@ -215,7 +238,11 @@ impl Member {
         // This member may itself get the stream over a wire that cannot be given back. Written bytes must then count as delivered
         // only once the member with the socket has confirmed them. For a local socket, the call does nothing.
         client.confirm_writes(true);
-        ClientHandling::Relay(client, link.open(purpose))
+        ClientHandling::Relay {
+            client,
+            home: link.open(purpose),
+            is_resumable,
+        }
     }
 
     /// Waits until a slot accepts clients. Returns the view at that time, and the link to the home unless this member is the

@@ -20,6 +20,7 @@ use eider_base::lifecycle::{Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
 use eider_base::metrics::conditions::{DATABASE_UP, Scope, Urgency};
 use eider_config::Config;
+use eider_core::peers::Peers;
 use eider_core::peers::messages::AlertReport;
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
@@ -76,8 +77,7 @@ pub fn run(
 }
 
 /// The reports of the other members, each with its run (the id of the member's process). `None` means no answer.
-pub(crate) async fn ask_others(live: &RunningServer) -> Vec<(u64, Option<Report>)> {
-    let peers = &live.accounts.sessions.peers;
+pub async fn ask_others(peers: &Peers) -> Vec<(u64, Option<Report>)> {
     let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
     let parse = |reply: Value| serde_json::from_value(reply).ok();
     replies
@@ -125,7 +125,7 @@ impl Evaluator {
         // This tests for the keeper or a single server: only they serve components.
         if live.components.is_some() {
             self.cluster_alerts.load(storage).await;
-            let others = ask_others(live).await.into_iter();
+            let others = ask_others(&live.accounts.sessions.peers).await.into_iter();
             let others = others.filter_map(|(_, report)| report);
             let mut all: Vec<_> = others.flat_map(|report| report.values).collect();
             all.extend(values.iter().cloned());

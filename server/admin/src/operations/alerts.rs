@@ -51,6 +51,10 @@ impl Operation for LimitList {
 async fn reports(context: &Context) -> Result<Vec<Report>, Failure> {
     let live = context.live()?;
     let mut reports = vec![live.alerts.report()];
-    reports.extend(context.answers(alerts::ask_others(live).await).await);
+    reports.extend(
+        context
+            .answers(alerts::ask_others(&live.accounts.sessions.peers).await)
+            .await,
+    );
     Ok(reports)
 }

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use eider_base::metrics::{Metrics, memory};
+use eider_base::metrics::{Counted, Metrics, memory};
 use eider_config::{Limits, ListenerOptions};
 use parking_lot::Mutex;
 
@@ -104,6 +104,7 @@ struct ListenerAddress {
 /// Counts one connection against its listener's limits until it is dropped.
 #[derive(Debug)]
 pub struct ConnectionPermit {
+    _gauge: Option<Counted>,
     listener: Arc<ListenerLimits>,
     /// `None` until the address is known (behind a proxy).
     address: Option<IpAddr>,
@@ -122,6 +123,7 @@ impl ListenerLimits {
         state.open += 1;
         drop(state);
         Ok(ConnectionPermit {
+            _gauge: None,
             listener: self.clone(),
             address: None,
         })
@@ -134,6 +136,12 @@ impl ListenerLimits {
 }
 
 impl ConnectionPermit {
+    /// Counts the connection in a gauge while it is open. It can outlive the task that accepted it, by resuming a session.
+    pub fn counted_in(mut self, gauge: Counted) -> Self {
+        self._gauge = Some(gauge);
+        self
+    }
+
     /// Counts the connection for the client's address, once that is known.
     ///
     /// # Errors
