@@ -8,6 +8,7 @@ mod attempts;
 mod gate;
 pub mod grants;
 mod isolation;
+pub mod overload;
 mod rules;
 mod traffic;
 

@@ -63,6 +63,7 @@ pub use transport::{MayWrite, Secured, Transport};
 pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
 pub use withheld::{MissingKeysCache, configured_hashes, hashes_in, lacking_keys, offered_hashes};
 
+use crate::access::overload::LoginQueue;
 use crate::access::{Admission, Attempts, ConnectionPermit, Meter, Policy, Subject};
 
 /// The owner of a stream. It is fixed when SASL succeeds, and never derived again.
@@ -189,6 +190,7 @@ pub struct StreamParts {
     pub admission: Arc<Admission>,
     /// Limits on login attempts.
     pub attempts: Arc<Attempts>,
+    pub logins: LoginQueue,
     /// The database, for reading accounts.
     pub storage: Arc<dyn Storage>,
     /// The hosts' account sources, and the accounts that come from them.

@@ -94,6 +94,7 @@ impl Negotiation<'_> {
             .map_err(|_| scram_refusal(ScramError::InvalidUsernameEncoding, None))?;
         self.check_authzid(first.authzid(), &account)?;
         let mut check = self.check(&account);
+        check.wait_for_database().await?;
         check.begin()?;
         check.wait_for_turn().await?;
         let (keys, owner) = check.scram_keys(hash).await?;
@@ -200,6 +201,7 @@ impl Negotiation<'_> {
             (None, [only]) => only.clone(),
             (None, _) => return Err(invalid().into()),
         };
+        self.check(&account).wait_for_database().await?;
         self.check(&account).begin()?;
         let login = self.check(&account).look_up().await?;
         match login {

@@ -28,6 +28,7 @@ use super::attempts::{StreamAttempts, proofs_made_with};
 use super::connection::{Connection, NegotiationEnd};
 use super::device_password::is_generated;
 use super::sasl::{Failed, Refusal};
+use crate::access::overload;
 use crate::access::{Attempt, AttemptLimits, Mark, Subject};
 
 /// A password is checked with the first of these hashes that has keys: cheapest first, but SHA-1 last.
@@ -64,6 +65,7 @@ impl LoginCheck<'_> {
         &mut self,
         password: Password,
     ) -> Result<(LoginRecord, Option<i64>), Failed> {
+        self.wait_for_database().await?;
         self.begin()?;
         let source = self.source()?;
         if source
@@ -203,6 +205,25 @@ impl LoginCheck<'_> {
             ),
             _ => "the account is disabled".to_owned(),
         }
+    }
+
+    /// Waits until the database has room for another login. Call it before a login's first statement.
+    pub async fn wait_for_database(&mut self) -> Result<(), Refusal> {
+        let parts = self.parts;
+        let delay = || overload::queue_delay(&parts.storage.pools());
+        if parts.logins.admit(self.account.as_str(), &delay).await {
+            return Ok(());
+        }
+
+        parts.metrics.refused(overload::LIMIT_NAME);
+        tracing::warn!(
+            error = "too many statements wait for the database",
+            "refusing new logins; see storage.login_connections"
+        );
+        let refusal = Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable);
+        Err(refusal
+            .text("the server is busy; try again later")
+            .account(self.account))
     }
 
     /// Continues the current attempt if it is for this account, or starts a new one.

@@ -122,6 +122,7 @@ impl Negotiation<'_> {
             Refusal::malformed(Failure::MalformedRequest)
                 .text("a login with a token needs a <user-agent/> with an id")
         })?;
+        self.check(&account).wait_for_database().await?;
         let login = self.check(&account).look_up().await?;
         // Query the client for an unknown account too, so that timing does not reveal which accounts exist.
         let owner = login.as_ref().map_or(AccountId(0), |login| login.id);

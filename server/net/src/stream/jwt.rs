@@ -36,6 +36,7 @@ impl Negotiation<'_> {
                 self.check_authzid(authzid, &account)?;
                 // This login must not clear the failures of an account that was tried before.
                 self.attempt = None;
+                self.check(&account).wait_for_database().await?;
                 let login = self.check(&account).vouched(&person).await?;
                 return self.admit(account, mechanism, Some(login));
             }

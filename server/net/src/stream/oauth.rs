@@ -44,6 +44,7 @@ impl Negotiation<'_> {
         self.check_authzid(authzid.as_deref(), &account)?;
         // This login must not clear the failures of an account that was tried before.
         self.attempt = None;
+        self.check(&account).wait_for_database().await?;
         let login = self.check(&account).provider_login(&vouched).await?;
         self.admit(account, Mechanism::OAuthBearer, Some(login))
     }

@@ -15,6 +15,7 @@ use eider_base::metrics::Metrics;
 use eider_config::{C2sListener, Config, Host, Listener, Listeners, TlsMode};
 use eider_core::account::changes::AccountChanges;
 use eider_core::account::sourced::SourcedAccounts;
+use eider_net::access::overload::LoginQueue;
 use eider_net::access::{Admission, Attempts, Policy};
 use eider_net::listener;
 use eider_net::stream::{Authenticated, LoginKeys, PasswordWorkers, StreamParts};
@@ -100,6 +101,7 @@ impl Server {
             policy: Arc::new(Policy::new(&config)),
             admission: Arc::new(Admission::default()),
             attempts: Arc::new(Attempts::default()),
+            logins: LoginQueue::new(Box::new(|_| Box::pin(async { false }))),
             storage,
             revocations: Arc::default(),
             metrics: Arc::new(Metrics::new()),
