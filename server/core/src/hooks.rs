@@ -7,6 +7,7 @@
 
 pub mod added;
 mod backlog;
+mod breaker;
 mod chat_messages;
 mod events;
 mod filters;

@@ -85,7 +85,13 @@ impl Question {
             return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
         }
         for (hook, event) in &self.calls {
-            let verdict = hook.call(event).await.and_then(|answer| {
+            let is_optional = hook.definition.hook.on_failure == Some(HookFallback::Allow);
+            let answer = if is_optional {
+                hook.call_optional(event).await
+            } else {
+                hook.call(event).await
+            };
+            let verdict = answer.and_then(|answer| {
                 let verdict = serde_json::from_slice::<Verdict>(&answer);
                 verdict.map_err(|_| {
                     r#"the answer to a filter is not JSON with "allow": true or false"#.to_owned()
@@ -104,7 +110,7 @@ impl Question {
                 }
                 Err(error) => {
                     hook.failed(&error);
-                    if hook.definition.hook.on_failure != Some(HookFallback::Allow) {
+                    if !is_optional {
                         let error = StanzaError::new(StanzaCondition::ResourceConstraint)
                             .kind(ErrorType::Wait);
                         return Err(

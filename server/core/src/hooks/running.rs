@@ -18,10 +18,12 @@ use eider_net::access::grants::{GrantProblem, Grants};
 use eider_storage::HookEvent;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Shared;
 use super::added::Added;
+use super::breaker::{Breaker, Call};
 use super::send_loop::{self, Memory, Queue};
 use super::target::Target;
 use crate::peers::payload::HookState;
@@ -128,6 +130,7 @@ pub struct Running {
     pub(super) stop: CancellationToken,
     target: Target,
     calls: Semaphore,
+    breaker: Mutex<Breaker>,
     /// Whether the last call failed.
     pub(super) is_failing: AtomicBool,
     /// The time of the last failure, in microseconds since 1970, and its cause.
@@ -149,6 +152,7 @@ impl Running {
             state: before.map(|old| old.state.clone()).unwrap_or_default(),
             stop,
             calls: Semaphore::new(CALLS_MAX),
+            breaker: Mutex::default(),
             is_failing: AtomicBool::new(false),
             last_error: Mutex::default(),
         });
@@ -177,13 +181,53 @@ impl Running {
         if let Some(problem) = self.pause_reason() {
             return Err(problem);
         }
-        let milliseconds = self.definition.hook.timeout_ms;
+
         let call = async {
             let _permit = self.calls.acquire().await;
             self.target.call(event).await
         };
-        let answer = tokio::time::timeout(Duration::from_millis(milliseconds.into()), call).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer within {milliseconds} ms")))
+        let answer = tokio::time::timeout(self.timeout(), call).await;
+        answer.unwrap_or_else(|_| Err(self.no_answer()))
+    }
+
+    /// Like `call`, for a filter whose failure allows the request. It does not wait for one that hangs.
+    pub(super) async fn call_optional(
+        self: &Arc<Self>,
+        event: &HookEvent,
+    ) -> Result<Bytes, String> {
+        let call = self.breaker.lock().next_call(Instant::now());
+        match call {
+            Call::Normal => self.call_for_breaker(event).await,
+            Call::Trial(wait) => {
+                let running = self.clone();
+                let event = event.clone();
+                let trial = tokio::spawn(async move { running.call_for_breaker(&event).await });
+                match tokio::time::timeout(wait, trial).await {
+                    Ok(Ok(answer)) => answer,
+                    _ => Err(self.no_answer()),
+                }
+            }
+            Call::Skip => Err(self.no_answer()),
+        }
+    }
+
+    async fn call_for_breaker(&self, event: &HookEvent) -> Result<Bytes, String> {
+        let began = Instant::now();
+        let answer = self.call(event).await;
+        if answer.is_err() && began.elapsed() >= self.timeout() {
+            self.breaker.lock().on_timeout();
+        } else {
+            self.breaker.lock().on_answer();
+        }
+        answer
+    }
+
+    fn timeout(&self) -> Duration {
+        Duration::from_millis(self.definition.hook.timeout_ms.into())
+    }
+
+    fn no_answer(&self) -> String {
+        format!("no answer within {} ms", self.definition.hook.timeout_ms)
     }
 
     /// Makes one attempt to deliver a notification.
@@ -207,12 +251,11 @@ impl Running {
 
     /// Records a failure, and logs it unless another one was logged in the same minute.
     pub(super) fn failed(&self, error: &str) {
-        const MINUTE_MICROS: i64 = 60_000_000;
         self.count(Outcome::Failed, 1);
-        self.is_failing.store(true, Ordering::Relaxed);
+        let was_failing = self.is_failing.swap(true, Ordering::Relaxed);
         let now = eider_base::clock::timestamp().0;
         let before = self.last_error.lock().replace((now, error.to_owned()));
-        if before.is_none_or(|(at, _)| at / MINUTE_MICROS != now / MINUTE_MICROS) {
+        if !was_failing || before.is_none_or(|(_, earlier)| earlier != error) {
             tracing::warn!(
                 hook = self.definition.hook.name,
                 error,
