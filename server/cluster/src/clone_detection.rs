@@ -1,5 +1,7 @@
 //! Keeps a server out of a running cluster if it was started with a copy of the database or of a member's data directory.
 
+pub(crate) mod join_gate;
+
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 

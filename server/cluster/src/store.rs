@@ -27,6 +27,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, timeout};
 
 use crate::clone_detection;
+use crate::clone_detection::join_gate::JoinGate;
 use crate::recovery::{self, Admission, LocalState};
 
 /// The store's directory, inside the data directory.
@@ -41,7 +42,7 @@ const READY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The timeout for connecting to a member's port.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a member writes its address to the database.
-const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
+pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -144,6 +145,7 @@ pub struct LocalStateProbe {
     store: Store,
     port: Arc<TcpTransport>,
     started_empty: bool,
+    join_gate: Arc<JoinGate>,
 }
 
 impl LocalStateProbe {
@@ -239,6 +241,13 @@ impl Opened {
                     if let Some(other) = founding_status.other {
                         return Err(other_cluster(config, other));
                     }
+                    // Automatic recovery must stay possible while the members have lost the database. It recognises a copy itself.
+                    if !config.cluster.auto_recover
+                        && let Ok(elsewhere) = self.local.join_gate.members_elsewhere().await
+                        && !elsewhere.is_empty()
+                    {
+                        return Err(Error::OtherDatabase(elsewhere.join(", ")));
+                    }
                     let waiting = founding_status.waiting;
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
                     let addresses = unreachable_members(members).await;
@@ -328,6 +337,9 @@ async fn open_store(
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
     // Refuse a data directory that was copied from a running member, before the others see two processes with one id.
     clone_detection::check_directory(&port, &members, &reachable).await?;
+    let join_gate = JoinGate::new(members.clone(), started_empty).await?;
+    let discoveries = discoveries(cluster, members.clone())?.into_iter();
+
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
     // A new member is a learner until it has been caught up for `promote_after`. With zero seconds, one that is still catching up
@@ -343,8 +355,8 @@ async fn open_store(
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
         transport: port.clone(),
-        founding: Arc::new(Record(members.clone())),
-        discovery: discoveries(cluster, members)?.into(),
+        founding: Arc::new(Record(members)),
+        discovery: discoveries.map(|one| join_gate.guard(one)).collect(),
         spawner: Arc::new(Threads),
         tasks: Tasks::system(),
     };
@@ -353,6 +365,7 @@ async fn open_store(
         store,
         port,
         started_empty,
+        join_gate,
     };
     Ok((local, fatal, reachable))
 }
@@ -440,15 +453,17 @@ fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn D
 
 /// The recently announced addresses of members that do not accept a connection from this one.
 async fn unreachable_members(members: &Members) -> Vec<String> {
-    let probe = async |address: String| {
-        let reached = timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
-        (!matches!(reached, Ok(Ok(_)))).then_some(address)
-    };
+    let probe = async |address: String| (!accepts_connections(&address).await).then_some(address);
     let addresses = members.addresses().await.unwrap_or_default();
     let mut unreachable: Vec<_> = join_all(addresses.into_iter().map(probe)).await;
     // Sorted, because the caller logs the list only when it changes.
     unreachable.sort_unstable();
     unreachable.into_iter().flatten().collect()
+}
+
+pub(crate) async fn accepts_connections(address: &str) -> bool {
+    let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+    matches!(connected, Ok(Ok(_)))
 }
 
 /// Writes this member's address to the database periodically.

@@ -44,6 +44,9 @@ async fn a_member_on_a_copy_of_the_database_is_refused() -> Result<()> {
     cluster.database.load("drill", std::fs::File::open(dump)?)?;
     copy.change_config(&format!("storage.dsn = '{dsn}'"))?;
     is_refused(copy, "do not use this member's database", original).await?;
+    let status = original.json_rows(&["cluster", "status"])?;
+    let members = status[0]["members"].as_array().context("no members")?;
+    ensure!(members.len() == 1, "the copy has joined: {members:?}");
 
     copy.change_config(&format!("storage.dsn = '{}'", cluster.dsn))?;
     block_in_place(|| copy.run())?;

@@ -236,6 +236,13 @@ impl Members {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
+    /// The addresses of the servers that have announced themselves, but belong to no cluster yet.
+    pub async fn new_servers(&self) -> Result<Vec<String>, Error> {
+        let sql = "SELECT DISTINCT address FROM member_address WHERE cluster IS NULL";
+        let rows = self.rows(Repeat::Always, || sqlx::query(sql)).await?;
+        rows.iter().map(|row| get(row, 0)).collect()
+    }
+
     /// The last announced address and time of the members of any cluster. Running members announce themselves regularly.
     pub async fn announced(&self) -> Result<Vec<(String, Timestamp)>, Error> {
         let sql =

@@ -1,0 +1,98 @@
+//! Keeps a new server from contacting the members until it has seen one of them use its database.
+//!
+//! A copy of the database lists the original's members, and they admit whoever knows the join secret. A check after joining comes
+//! too late, because the server is then a member, and can get a vote.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use eider_storage::{Error, Members, Timestamp};
+use futures_util::future::{BoxFuture, join_all};
+use raft_store::discovery::{Discovery, DiscoveryError};
+use tokio::time::Instant;
+
+use crate::store::{ANNOUNCE_INTERVAL, accepts_connections};
+
+pub(crate) struct JoinGate {
+    members: Arc<Members>,
+    /// The announcements of the cluster's members when this server started.
+    announced: Vec<(String, Timestamp)>,
+    since: Instant,
+    is_open: AtomicBool,
+}
+
+impl JoinGate {
+    pub async fn new(members: Arc<Members>, is_new_server: bool) -> Result<Arc<Self>, Error> {
+        let announced = members.announced().await?;
+        let is_founded = members.founding().await?.is_some();
+        Ok(Arc::new(Self {
+            is_open: AtomicBool::new(!is_new_server || !is_founded),
+            members,
+            announced,
+            since: Instant::now(),
+        }))
+    }
+
+    /// A member that serves holds a lock, and one that waits for a majority still announces itself. Neither reaches a copy.
+    async fn is_open(&self) -> Result<bool, Error> {
+        let is_open = self.is_open.load(Ordering::Relaxed)
+            || !self.members.connected().await?.is_empty()
+            || self.members.announced().await? != self.announced;
+        self.is_open.fetch_or(is_open, Ordering::Relaxed);
+        Ok(is_open)
+    }
+
+    /// The addresses of the members that are running, if all have failed to use this database for too long.
+    pub async fn members_elsewhere(&self) -> Result<Vec<String>, Error> {
+        if self.since.elapsed() < ANNOUNCE_INTERVAL * 3 / 2 || self.is_open().await? {
+            return Ok(Vec::new());
+        }
+
+        // A server that replaces a lost member may have its address.
+        let new_servers = self.members.new_servers().await?;
+        let recent = self.members.addresses().await?;
+        let mut probes = Vec::new();
+        for (address, _) in &self.announced {
+            if recent.contains(address) && !new_servers.contains(address) {
+                probes.push(
+                    async move { accepts_connections(address).await.then(|| address.clone()) },
+                );
+            }
+        }
+        Ok(join_all(probes).await.into_iter().flatten().collect())
+    }
+
+    /// Makes a discovery find nobody until the gate opens.
+    pub fn guard(self: &Arc<Self>, discovery: Box<dyn Discovery>) -> Box<dyn Discovery> {
+        Box::new(Guarded {
+            gate: self.clone(),
+            discovery,
+        })
+    }
+}
+
+struct Guarded {
+    gate: Arc<JoinGate>,
+    discovery: Box<dyn Discovery>,
+}
+
+impl Discovery for Guarded {
+    fn name(&self) -> &str {
+        self.discovery.name()
+    }
+
+    fn find(&self) -> BoxFuture<'_, Result<Vec<String>, DiscoveryError>> {
+        Box::pin(async {
+            match self.gate.is_open().await {
+                Ok(true) => self.discovery.find().await,
+                Ok(false) => Ok(Vec::new()),
+                Err(error) => Err(DiscoveryError(error.to_string())),
+            }
+        })
+    }
+
+    fn holds(&self) -> Duration {
+        self.discovery.holds()
+    }
+}
