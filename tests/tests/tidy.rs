@@ -102,7 +102,16 @@ fn begins_function(line: &str) -> bool {
     before < words.len() && words[..before].iter().all(qualifier)
 }
 
-/// The length of the function that starts at line `at`, up to the closing brace with the same
+/// The number of lines that are neither blank nor only a comment.
+fn lines_of_code(lines: &[&str]) -> usize {
+    lines
+        .iter()
+        .map(|line| line.trim_start())
+        .filter(|line| !line.is_empty() && !line.starts_with("//"))
+        .count()
+}
+
+/// The lines of code of the function that starts at line `at`, up to the closing brace with the same
 /// indentation.
 fn function_length(lines: &[&str], at: usize) -> usize {
     let depth = indent(lines[at]);
@@ -110,7 +119,7 @@ fn function_length(lines: &[&str], at: usize) -> usize {
         let closes = indent(line) == depth && line.trim_start().starts_with('}');
         let declared = line.ends_with(';') && indent(line) == depth;
         if closes || declared || (offset == 0 && line.ends_with('}')) {
-            return offset + 1;
+            return lines_of_code(&lines[at..=at + offset]);
         }
     }
     0
@@ -136,7 +145,11 @@ fn functions_are_short() {
             let (length, name) = (function_length(&lines, at), function_name(lines[at]));
             let listed = (source.name.as_str(), name);
             if length > FUNCTION_LINES && !LONG_FUNCTIONS.contains(&listed) {
-                findings.push(format!("{}:{}: {length} lines", source.name, at + 1));
+                findings.push(format!(
+                    "{}:{}: {length} lines of code",
+                    source.name,
+                    at + 1
+                ));
             }
             stale.retain(|entry| length <= FUNCTION_LINES || *entry != listed);
         }
@@ -197,12 +210,12 @@ fn the_test_tools_have_no_unit_tests_in_their_library() {
 fn files_are_short() {
     let mut findings = Vec::new();
     for source in sources(".rs") {
-        let (lines, listed) = (
-            source.text.lines().count(),
-            LONG_FILES.contains(&source.name.as_str()),
-        );
+        let all_lines: Vec<&str> = source.text.lines().collect();
+        let lines = lines_of_code(&all_lines);
+        let listed = LONG_FILES.contains(&source.name.as_str());
+
         if lines > FILE_LINES_AT_MOST || (lines > FILE_LINES && !listed) {
-            findings.push(format!("{}: {lines} lines", source.name));
+            findings.push(format!("{}: {lines} lines of code", source.name));
         }
         if listed && lines <= FILE_LINES {
             findings.push(format!(
@@ -448,4 +461,7 @@ fn the_checks_can_fail() {
     let lines = ["fn a() {", "    x();", "}", "fn b() {}"];
     assert_eq!(function_length(&lines, 0), 3);
     assert_eq!(function_length(&lines, 3), 1);
+
+    let spaced = ["fn a() {", "    // Why.", "", "    x(); // Why.", "}"];
+    assert_eq!(function_length(&spaced, 0), 3);
 }
