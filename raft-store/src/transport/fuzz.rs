@@ -9,6 +9,7 @@ use tokio::runtime::Builder;
 use super::authority::{self, Signer};
 use super::certificate::{self, Authority, CertificateInfo};
 use super::credentials::{Credentials, Granted};
+use super::join::tests::Signing;
 use super::join::{self, CertificateIssuer};
 use super::secret::{JoinSecret, Side};
 use crate::fuzz;
@@ -148,49 +149,66 @@ fn message(body: &[u8]) -> Vec<u8> {
     [&length[..], body].concat()
 }
 
-/// A member accepts a joiner's proofs only if the input contains the valid proof, and sends at most its own proof and a refusal.
-/// The member here has no cluster, so this test does not cover the checks for issuing a certificate.
+/// A member issues a certificate only after the valid proof, and only for the id and key that the joiner has presented.
+/// Otherwise it sends at most its own proof and a refusal.
 #[test]
 fn fuzz_joining() {
     let world = world();
     let runtime = Builder::new_current_thread().build().expect("a runtime");
+    let sealed = world.signer.seal(&world.secret, &world.random);
+    let registry = Signing(sealed.expect("sealed"));
+    let issuer = CertificateIssuer {
+        registry: Some(&registry),
+        secrets: world.secrets(),
+        now: NOW,
+        random: &world.random,
+    };
+
     // Format 1, and one proof.
     let mut proofs = vec![1, 1];
     proofs.extend(world.secret.prove(Side::Joiner, &EXPORTED));
+    let proof = &proofs[2..];
+
+    let other_key = certificate::new_key().expect("a key");
+    let for_other_key = certificate::request(MEMBER, &other_key).expect("made");
+    let for_other_id = certificate::request(MemberId(8), &world.key).expect("made");
+    let valid = [message(&proofs), message(&world.request)].concat();
     let examples = [
-        [message(&proofs), message(&world.request)].concat(),
+        valid.clone(),
+        [message(&proofs), message(&for_other_key)].concat(),
+        [message(&proofs), message(&for_other_id)].concat(),
         message(&proofs),
         message(&world.request),
     ];
-    let proof = &proofs[2..];
+
     fuzz::run("joining", &examples, fuzz::SHORT_RUN, |input| {
         runtime.block_on(async {
             let (mut one, mut other) = duplex(1 << 17);
             one.write_all(input).await.expect("room");
             one.shutdown().await.expect("open");
+
+            let mut issued = None;
             let checked = join::check_proofs(&mut other, &EXPORTED, world.secrets()).await;
             if checked.is_ok() {
                 assert!(input.windows(proof.len()).any(|part| part == proof));
-                // The registry is the cluster's record of its CA and its members' keys. Without one, `grant` refuses every
-                // request before parsing it. `fuzz_certificate_request` covers the parser.
-                let issuer = CertificateIssuer {
-                    registry: None,
-                    secrets: world.secrets(),
-                    now: NOW,
-                    random: &world.random,
-                };
                 if let Ok(request) = join::receive(&mut other).await {
                     let granted = issuer.grant(&request, &world.granted.info).await;
-                    assert!(granted.is_err(), "it has no cluster");
+                    issued = granted.as_ref().ok().map(|granted| granted.info);
                     let answered = join::answer(&mut other, granted).await;
-                    assert!(answered.is_err(), "it is refused");
+                    assert_eq!(answered.is_ok(), issued.is_some());
                 }
             }
             drop(other);
+
             let mut output = Vec::new();
             one.read_to_end(&mut output).await.expect("ended");
-            // Two messages, each with a two-byte length: the byte 0 and a proof of 32 bytes, then the byte 1 and a reason.
-            assert!(output.len() <= 35 + 4, "a proof and a reason at most");
+            if let Some(info) = issued {
+                assert_eq!((info.member, info.key), world.owner());
+            } else {
+                assert!(!input.starts_with(&valid), "a valid request is refused");
+                // Two messages, each with a two-byte length: the byte 0 and a proof of 32 bytes, then the byte 1 and a reason.
+                assert!(output.len() <= 35 + 4, "a proof and a reason at most");
+            }
         });
     });
 }

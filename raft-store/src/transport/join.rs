@@ -271,4 +271,4 @@ pub(crate) async fn answer(
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

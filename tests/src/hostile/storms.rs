@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -145,7 +145,7 @@ async fn run_storm(
     ))
 }
 
-/// Keeps sending requests without reading the responses.
+/// Keeps sending requests without reading the responses. Once the client reads again, each must be answered.
 async fn unread(server: &Server, number: usize) -> Result<String> {
     let user = format!("unread-{number}");
     server
@@ -161,32 +161,26 @@ async fn unread(server: &Server, number: usize) -> Result<String> {
     }
     let mut sent = 0;
     while sent < UNREAD {
-        // The server may either stop reading or close the session.
+        // The server stops reading when its answers pile up.
         let sending = tokio::time::timeout(Duration::from_secs(2), client.send(text.as_bytes()));
-        if !matches!(sending.await, Ok(Ok(()))) {
+        let Ok(written) = sending.await else {
             break;
-        }
+        };
+        written.with_context(|| format!("after {sent} requests"))?;
         client.log.clear();
         sent += BATCH;
     }
     healthy(server).await.context("a login meanwhile")?;
-    let mut answers = 0;
-    let end = loop {
+
+    for answers in 0..sent {
         match client.read(TIMEOUT).await? {
-            Received::Node(node) if node.name == "iq" => answers += 1,
-            Received::Node(node) => break node.summary(),
-            Received::Silence => break "still there".to_owned(),
-            Received::End | Received::Cut => break "connection ended".to_owned(),
-            Received::Header(_) => {}
+            Received::Node(node) if node.attr("type") == Some("result") => {}
+            other => bail!("after {answers} of {sent} answers: {other:?}"),
         }
         client.log.clear();
-        if answers == sent {
-            break "all answered".to_owned();
-        }
-    };
-    Ok(format!(
-        "{sent} taken, {answers} answers in the socket; {end}"
-    ))
+    }
+
+    Ok(format!("{sent} taken, all answered"))
 }
 
 /// Runs the cases.

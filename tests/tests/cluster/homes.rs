@@ -180,8 +180,9 @@ async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<
 async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Result<()> {
     // `return_seconds` (also named `reconnect_grace_seconds`) is the time that clients have to reconnect after their home has
     // crashed. Despite its section, it also applies to presence between local accounts. The time counts from the takeover by the
-    // successor. Once it has passed, the account's current home sends the unavailable presence.
-    let cluster = Cluster::start(3, "federation.return_seconds = 3")?;
+    // *successor*, the account's next home. Once it has passed, the account's current home sends the unavailable presence.
+    // The successor's own timer outlasts the test.
+    let cluster = Cluster::start(3, "federation.return_seconds = 300")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let users = [
         users_at(&cluster, 2, 1).await?,
@@ -214,15 +215,7 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
                 break member;
             }
         };
-        // The account first leaves the successor for 3,500 ms, which is longer than `return_seconds`. It is therefore away when
-        // the successor's timer expires, and a later home must find the session's record and send the presence. The moves
-        // continue until the watcher receives a stanza. A timer that restarted at each move would also expire within one stay, so
-        // the test shows that the presence survives a move, but not that it is sent on time.
-        for member in [1 - successor, successor].into_iter().cycle() {
-            pin(&cluster, &jid[0], member).await?;
-            tokio::time::sleep(Duration::from_millis(3_500)).await;
-        }
-        anyhow::Ok(())
+        keep_moving(&cluster, &jid[0], successor).await
     };
     let received = tokio::select! {
         moved = moves => return moved,
@@ -232,6 +225,29 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
         matches!(&received, Received::Node(node) if node.attr("type") == Some("unavailable"));
     ensure!(is_gone, "{received:?}");
     Ok(())
+}
+
+/// Moves an account that `successor` has just taken over to the other survivor and back, until an error occurs.
+///
+/// Before each visit, the other survivor's `return_seconds` is set to the time since the takeover, so the presence is due at once.
+/// A timer that started at the move would always expire after the account has left again. Each visit is longer than the last, so
+/// the result does not depend on the machine's speed.
+async fn keep_moving(cluster: &Cluster, jid: &str, successor: usize) -> Result<()> {
+    let takeover = Instant::now();
+    let other = 1 - successor;
+    let mut seconds = 5;
+
+    loop {
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+
+        seconds = takeover.elapsed().as_secs();
+        cluster.members[other].change_config(&format!("federation.return_seconds = {seconds}"))?;
+        command(&cluster.members[other], "reload", "").await?;
+
+        pin(cluster, jid, other).await?;
+        tokio::time::sleep(Duration::from_secs(seconds) / 2).await;
+        pin(cluster, jid, successor).await?;
+    }
 }
 
 /// A pinned account moves to its member, and its clients are redirected there.

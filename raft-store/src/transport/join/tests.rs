@@ -104,7 +104,7 @@ async fn malformed_proof_messages_are_rejected() {
 }
 
 /// A registry that holds a CA and accepts every key binding.
-struct Signing(bytes::Bytes);
+pub(crate) struct Signing(pub(crate) bytes::Bytes);
 
 impl Registry for Signing {
     fn forget_removed(&self) -> BoxFuture<'_, io::Result<()>> {
