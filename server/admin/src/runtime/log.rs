@@ -1,6 +1,7 @@
 //! Logging: writes `tracing` events to standard error, as text or JSON. Levels can be changed while the server runs.
 
 mod renamed;
+mod repeats;
 mod targets;
 
 use std::collections::BTreeMap;
@@ -45,9 +46,16 @@ pub fn start(logging: &Logging) -> LogControl {
             .json()
             .with_writer(Output::JSON)
     });
-    let subscriber = Registry::default().with(filter).with(human).with(json);
-    // Fails only if logging is already set up.
-    let _ = tracing::subscriber::set_global_default(subscriber);
+    let repeats = repeats::Repeats::default();
+    let subscriber = Registry::default()
+        .with(filter)
+        .with(repeats.clone())
+        .with(human)
+        .with(json);
+    if tracing::subscriber::set_global_default(subscriber).is_ok() {
+        // A thread, because the log starts before the runtime.
+        std::thread::spawn(|| repeats.report_ended());
+    }
     let state = State {
         configured: logging.clone(),
         changed: BTreeMap::new(),

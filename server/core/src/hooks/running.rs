@@ -249,7 +249,7 @@ impl Running {
         self.is_failing.store(false, Ordering::Relaxed);
     }
 
-    /// Records a failure, and logs it unless another one was logged in the same minute.
+    /// Records a failure, and logs it unless the previous call failed in the same way.
     pub(super) fn failed(&self, error: &str) {
         self.count(Outcome::Failed, 1);
         let was_failing = self.is_failing.swap(true, Ordering::Relaxed);
