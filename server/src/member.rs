@@ -133,6 +133,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let (member, streams, bound) = build_member(setup, &joined, &members).await?;
     member.serve_commands();
     record::keep_updated(&member, &members, &streams);
+    auto_recovery::watch_obstacles(&member, members.clone());
     unsupported::start_fencing(&joined, members.clone(), streams.stop.clone());
     let (store, callbacks) = (joined.store.clone(), member.clone());
     let started = async move {
@@ -277,6 +278,7 @@ fn cluster_commands(
         rebalancer: OnceCell::new(),
         peers: peers.clone(),
         mirrors,
+        recovery_problem: Mutex::default(),
         data_directory: setup.reloader.current().data_directory.clone(),
     });
     cluster_commands.register_metrics(&setup.metrics);
@@ -285,7 +287,7 @@ fn cluster_commands(
 
 /// Opens the store for uploaded files, if there is one that all members share, and ties this member's readiness to it.
 async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
-    let files = server::open_files(&setup.reloader.current(), storage, &setup.lifecycle).await;
+    let files = server::open_files(setup, storage).await;
     match &files {
         Some(files) => drop(tasks::spawn(require_upload_store(
             files.problem(),

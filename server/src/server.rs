@@ -192,7 +192,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     // Bind before saved sessions are removed from the database: they would be lost if a port in use aborted the start.
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
-    let files = open_files(&config, &storage, lifecycle).await;
+    let files = open_files(&setup, &storage).await;
     let peers = Peers::default();
     let core = build(&setup, &storage, files.as_ref(), &tls, &policy, peers).await?;
     listeners.extend(listeners::start_file_proxy(&setup, &core)?);
@@ -426,17 +426,22 @@ pub(crate) fn start_maintenance(
 }
 
 /// Opens the upload store and starts monitoring it. Returns `None` if there is no store.
-pub(crate) async fn open_files(
-    config: &Config,
-    storage: &Arc<dyn Storage>,
-    lifecycle: &Lifecycle,
-) -> Option<Arc<Files>> {
-    let files = Arc::new(Files::of(config)?);
-    files.check(&**storage).await;
-    let stop = lifecycle.soft_stop().clone();
+pub(crate) async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
+    let files = Arc::new(Files::of(&setup.reloader.current())?);
+    let mut problem = files.problem();
+    let stop = setup.lifecycle.soft_stop().clone();
     tasks::spawn(files.clone().watch(storage.clone(), stop));
+    let _ = tokio::time::timeout(UPLOAD_STORE_WAIT, problem.changed()).await;
+
+    setup.metrics.on_scrape(move |metrics| {
+        let is_up = problem.borrow().is_none();
+        metrics.upload_store_up.set(&[], f64::from(u8::from(is_up)));
+    });
     Some(files)
 }
+
+/// How long the start waits for the first check of the upload store. Chat does not need it.
+const UPLOAD_STORE_WAIT: Duration = Duration::from_secs(3);
 
 /// The minimum time that streams get to write their last bytes after the sessions have ended.
 const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -13,6 +13,7 @@ pub mod dns;
 mod file_proxy;
 pub(crate) mod finding;
 mod handshake;
+mod health;
 mod hooks;
 pub(crate) mod hosts;
 pub(crate) mod listeners;
@@ -51,6 +52,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         push::KINDS,
         hooks::KINDS,
         database::KINDS,
+        health::KINDS,
         cluster::KINDS,
         same_config::KINDS,
         system::KINDS,

@@ -93,6 +93,9 @@ pub trait ClusterCommands: Send + Sync {
     /// The cluster's status. With `seen_here`, the leader is not queried, and the details that only it knows are missing.
     fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>>;
 
+    /// Why automatic recovery could not work now. `None` if it could, or is turned off.
+    fn recovery_problem(&self) -> Option<String>;
+
     /// Removes a member permanently; by default, this one.
     fn remove<'a>(&'a self, member: Option<&'a str>) -> BoxFuture<'a, Result<(), Failure>>;
 

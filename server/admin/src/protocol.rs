@@ -13,6 +13,7 @@ pub use crate::operations::cluster::status::{
     ClusterMember, ClusterStatus, HostTraffic, NameHome, Talker,
 };
 use crate::operations::sessions::listing::SessionInfo;
+use crate::runtime::health::Cause;
 
 /// The longest line either side reads.
 pub(crate) const LINE_BYTES: usize = 4 * 1024 * 1024;
@@ -241,6 +242,12 @@ pub struct Status {
     /// Accounts for which wrong passwords come again and again, worst first.
     #[serde(default)]
     pub wrong_passwords: Vec<WrongPasswords>,
+    /// Why the database does not work as it should. `reason` has the details.
+    #[serde(default)]
+    pub database_problem: Option<Cause>,
+    /// Why the cluster could not recover by itself now, although `cluster.auto_recover` is set.
+    #[serde(default)]
+    pub recovery_problem: Option<String>,
     /// Why the configured read replica is not used.
     #[serde(default)]
     pub replica_problem: Option<String>,

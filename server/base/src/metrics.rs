@@ -39,7 +39,7 @@ type OneLabel = [(&'static str, &'static str); 1];
 type TwoLabels = [(&'static str, &'static str); 2];
 
 /// Increments a gauge until it is dropped, which includes a panic.
-#[derive(Debug, Debug)]
+#[derive(Debug)]
 pub struct Counted(Level);
 
 impl Counted {
@@ -324,6 +324,16 @@ metrics! {
     pub disk_size_bytes: Sampled = sampled(&[]) => Min,
     /// 1 if the database responds and messages can be stored, otherwise 0.
     pub database_up: MemberLevel = family(&[]) => Min,
+    /// 1 while a lock in the database stops logins or messages.
+    pub database_locked: MemberLevel = family(&[]) => Max,
+    /// 1 while commits wait for a synchronous standby.
+    pub database_standby_missing: MemberLevel = family(&[]) => Max,
+    /// 1 while the database responds, but statements wait long for a free connection.
+    pub database_overloaded: MemberLevel = family(&[]) => Max,
+    /// 1 if the bucket or directory for uploads responds and holds this database's files, otherwise 0.
+    pub upload_store_up: Sampled = sampled(&[]) => Min,
+    /// 1 for each API token that is in the last tenth of its lifetime, or its last 14 days if that is less.
+    pub token_expiring: Sampled = sampled(&["token"]) => Max,
     /// 1 if an archive database responds and has all messages that were moved to it, otherwise 0.
     pub archive_database_up: Sampled = sampled(&["database"]) => Min,
     /// Size of an archive database, in bytes. In a cluster, only the keeper reports this.

@@ -14,7 +14,9 @@ use std::time::Duration;
 use eider_storage::{Error, Ownership, Run};
 use raft_store::ids::ClusterId;
 
-pub use heartbeat::{Heartbeat, Recovered, RecoveryObstacle, Renewal, Renewer, was_replaced};
+pub use heartbeat::{
+    Heartbeat, Recovered, RecoveryObstacle, Renewal, Renewer, foreseeable_obstacle, was_replaced,
+};
 pub use watch::{LocalState, Progress, Watch};
 
 /// The pause between two renewals of the heartbeat, and between two polls of a waiting member.

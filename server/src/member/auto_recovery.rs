@@ -26,6 +26,8 @@ use super::{EXIT_FENCED, Member, record, replacement, saved_pins};
 /// A starting member writes the audit entry only of a recovery this recent. An older entry may have expired.
 const AUDIT_WITHIN_SECONDS: u64 = 3_600;
 const JITTER_MS: u64 = 200;
+/// Each look for obstacles connects to all database hosts.
+const OBSTACLE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The recovery that created this cluster, once the heartbeat has shown one.
 type KnownRecovery = Arc<OnceLock<Recovered>>;
@@ -139,6 +141,25 @@ async fn keep_renewing(renewer: Renewer, store: Store, recovery: KnownRecovery) 
         // Members that renew at the same moment conflict. The jitter keeps one of them from losing every time.
         sleep(INTERVAL - Duration::from_millis(SystemRandom.below(JITTER_MS))).await;
     }
+}
+
+/// Keeps the reason why a recovery would be refused up to date, for `eider check`.
+pub(super) fn watch_obstacles(member: &Member, members: Arc<Members>) {
+    if !member.setup.reloader.current().cluster.auto_recover {
+        return;
+    }
+    let commands = member.cluster_commands.clone();
+    let watching = async move {
+        loop {
+            // The first heartbeat must be written before its absence counts.
+            sleep(OBSTACLE_INTERVAL).await;
+            if let Ok(obstacle) = eider_cluster::recovery::foreseeable_obstacle(&*members).await {
+                *commands.recovery_problem.lock() = obstacle.map(|why| why.to_string());
+            }
+        }
+    };
+    let stop = member.setup.lifecycle.soft_stop().clone();
+    tasks::spawn(stop.run_until_cancelled_owned(watching));
 }
 
 /// Starts the tasks of a serving member. Pins are saved in the database even without `auto_recover`, for manual recovery.

@@ -53,6 +53,7 @@ pub struct MemberCommands {
     /// This member's backup copies of other members' sessions.
     pub mirrors: Arc<Mirrors>,
     pub data_directory: PathBuf,
+    pub recovery_problem: parking_lot::Mutex<Option<String>>,
 }
 
 pub(super) fn failure(error: impl ToString) -> Failure {
@@ -279,6 +280,10 @@ pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Ou
 }
 
 impl ClusterCommands for MemberCommands {
+    fn recovery_problem(&self) -> Option<String> {
+        self.recovery_problem.lock().clone()
+    }
+
     fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
         Box::pin(async move {
             let status = self.store.status().map_err(failure)?;

@@ -1,6 +1,7 @@
 //! Connects the parts of a server to its metrics. Sizes are read at each scrape, which adds no cost to handling stanzas.
 
 mod memory;
+mod tokens;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,6 +26,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     // Register the metrics of the archive writer.
     core.parts.writer.show(metrics);
     memory::start(setup);
+    tokens::start(setup, storage.clone());
 
     // These references are weak, because they lead to the archive writer, and the shutdown waits until nothing holds that.
     let (dispatcher, extensions) = (

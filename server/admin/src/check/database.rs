@@ -8,7 +8,7 @@ use crate::protocol::{DatabaseInfo, Failure};
 /// A round trip counts as slow above this many microseconds.
 const SLOW_US: u64 = 20_000;
 
-const UNREACHABLE: Kind = Kind {
+pub(super) const UNREACHABLE: Kind = Kind {
     id: "database-unreachable",
     severity: Severity::Error,
     symptom: Symptom::Messages,

@@ -14,6 +14,7 @@ use super::{
     Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
     logins, services, sources, system, uploads, web,
 };
+use crate::operations::alerts::AlertList;
 use crate::operations::certificates::CertificateList;
 use crate::operations::cluster::ClusterShow;
 use crate::operations::hooks::HookList;
@@ -121,6 +122,10 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
     findings.extend(system::check(config, now, status.as_ref()));
+    if let Some(status) = &status {
+        let alerts = server.call(AlertList {}).await.unwrap_or_default();
+        super::health::add(&mut findings, status, &alerts);
+    }
     findings
 }
 

@@ -31,7 +31,7 @@ pub use self::report::{Alert, LatestReport, LimitUse, Report};
 use self::saved::Saved;
 use self::tracker::{Change, Moment, State, Tracker};
 use crate::accounts::date;
-use crate::commands::{Answers, Commands, RunningServer};
+use crate::commands::{Answers, Commands};
 use crate::socket::Starting;
 
 /// The file in the data directory with the alerts about this member.

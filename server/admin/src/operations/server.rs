@@ -19,6 +19,7 @@ use crate::commands::new_file;
 use crate::protocol::{
     DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
 };
+use crate::runtime::health::Cause;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ServerStatus>(),
@@ -133,6 +134,11 @@ impl Operation for ServerStatus {
             files_max: getrlimit(Resource::Nofile).current,
             log_levels: live.log.levels(),
             wrong_passwords: repeated_failures.map(WrongPasswords::from).collect(),
+            database_problem: Cause::current(&live.metrics),
+            recovery_problem: live
+                .cluster
+                .as_ref()
+                .and_then(|cluster| cluster.recovery_problem()),
             replica_problem: replica.and_then(|pool| pool.problem),
         })
     }

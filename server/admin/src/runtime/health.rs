@@ -1,16 +1,20 @@
 //! Health checks: watches whether the database answers and messages can be written, and reports that to readiness probes and
 //! the log. Also publishes the metrics of connection pools and queues.
 
+mod diagnosis;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use eider_base::lifecycle::{Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
-use eider_core::messages::writer::{Heartbeat, WriterProblem};
+use eider_core::messages::writer::Heartbeat;
 use eider_core::sessions::Sessions;
 use eider_storage::{Error, Storage};
 use tokio::time::Instant;
+
+pub use self::diagnosis::Cause;
+use self::diagnosis::storage_problem;
 
 /// The time between two checks of the database.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,58 +23,25 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// lost connection of our own holds it for at most 11 s.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The key and size of the test write. It is larger than a typical message.
-const TRIAL_KEY: &str = "written";
-const TRIAL_BYTES: usize = 32 * 1024;
-
-/// Like [`storage_problem`], but also sets the metric `database_up`.
+/// Updates the metrics of the database's health, from which alerts and `eider check` take it, and logs a change. Returns why the
+/// server is not ready.
 pub async fn check(storage: &dyn Storage, writer: &Heartbeat, metrics: &Metrics) -> Option<String> {
+    let before = Cause::current(metrics).filter(|cause| cause.is_outage());
     let problem = storage_problem(storage, writer).await;
-    metrics
-        .database_up
-        .get_or_create(&[])
-        .set(problem.is_none().into());
-    problem
-}
+    Cause::publish(problem.as_ref().map(|problem| problem.cause), metrics);
 
-/// Describes why the database cannot be read or messages cannot be stored. Returns `None` if both work.
-pub async fn storage_problem(storage: &dyn Storage, writer: &Heartbeat) -> Option<String> {
-    match storage.ping().await {
-        Ok(_) => {}
-        Err(error @ (Error::InUse(_) | Error::Fenced)) => return Some(error.to_string()),
-        Err(error) => return Some(format!("the database does not answer: {error}")),
-    }
-    let writer_pool = storage
-        .pools()
-        .into_iter()
-        .find(|pool| pool.name == "writer");
-    if let Some(problem) = writer_pool.and_then(|pool| pool.problem) {
-        return Some(format!(
-            "messages cannot be stored, because the archive writer has no connection: {problem}"
-        ));
-    }
-    let problem = writer.problem(Instant::now())?;
-    // After a failed commit, test with a write of our own. Load balancers send no clients to a server that is not ready, so no
-    // other commit would show that the database has recovered.
-    if matches!(problem, WriterProblem::Failed(_)) {
-        match try_writing(storage).await {
-            Ok(()) => {
-                writer.recovered(Instant::now());
-                return None;
-            }
-            Err(error) => return Some(format!("{problem}; a test write failed too: {error}")),
+    let outage = problem.filter(|problem| problem.cause.is_outage());
+    match &outage {
+        Some(outage) if before != Some(outage.cause) => {
+            tracing::error!(
+                "not ready: {}; run `eider check` for details",
+                outage.reason
+            );
         }
+        None if before.is_some() => tracing::info!("the database is reachable and writable again"),
+        _ => {}
     }
-    Some(problem.to_string())
-}
-
-/// Writes random data durably. A write that changes nothing would succeed even on a full disk.
-async fn try_writing(storage: &dyn Storage) -> Result<(), eider_storage::Error> {
-    let mut trial = vec![0; TRIAL_BYTES];
-    SystemRandom::new()
-        .fill(&mut trial)
-        .expect("the system has randomness");
-    storage.meta_set(TRIAL_KEY, &trial).await
+    outage.map(|outage| outage.reason)
 }
 
 /// Checks the database and the archive writer until the drain begins, and marks the server as degraded while either fails. Start
@@ -91,13 +62,9 @@ pub async fn watch(
             None if healthy => {}
             None => {
                 healthy = true;
-                tracing::info!("the database is reachable and writable again");
                 lifecycle.set_readiness(Readiness::Ready);
             }
             Some(problem) => {
-                if healthy {
-                    tracing::error!("not ready: {problem}; run `eider check` for details");
-                }
                 healthy = false;
                 lifecycle.set_readiness(Readiness::Degraded(problem));
             }
@@ -126,6 +93,10 @@ pub async fn database_lost(storage: &dyn Storage) -> Error {
 pub fn publish_pool_metrics(metrics: &Metrics, storage: Arc<dyn Storage>) {
     metrics.on_scrape(move |metrics| {
         for state in storage.pools() {
+            if matches!(state.name, "login" | "archive") {
+                let option = format!("storage.{}_connections", state.name);
+                metrics.limit(&option, state.in_use, state.connections_max);
+            }
             let levels = metrics.pool(state.name);
             levels.busy.set(state.in_use.into());
             levels.open.set(state.connections_open.into());

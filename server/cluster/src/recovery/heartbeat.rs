@@ -149,6 +149,31 @@ pub async fn was_replaced(database: &dyn Ownership, cluster: ClusterId) -> Resul
     Ok(heartbeat.is_some_and(|heartbeat| heartbeat.replaced.contains(&cluster.0)))
 }
 
+/// The reason for which a recovery would be refused if the running cluster were lost now.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn foreseeable_obstacle(
+    database: &dyn Ownership,
+) -> Result<Option<RecoveryObstacle>, Error> {
+    let owner = database.owner().await?;
+    let Some(heartbeat) = owner.and_then(|owner| Heartbeat::decode(&owner.heartbeat)) else {
+        return Ok(Some(RecoveryObstacle::NoHeartbeat));
+    };
+    match heartbeat.obstacle() {
+        Some(obstacle) => Ok(Some(obstacle)),
+        None => Ok(unconfirmed_hosts(database, &heartbeat.database).await),
+    }
+}
+
+pub(super) async fn unconfirmed_hosts(
+    database: &dyn Ownership,
+    identity: &DatabaseIdentity,
+) -> Option<RecoveryObstacle> {
+    let hosts = database.unconfirmed_hosts(identity).await;
+    (!hosts.is_empty()).then(|| RecoveryObstacle::UnconfirmedHosts(hosts.join(", ")))
+}
+
 /// Renews the heartbeat for a member that has been admitted.
 pub struct Renewer {
     pub database: Arc<dyn Ownership>,

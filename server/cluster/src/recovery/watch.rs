@@ -189,7 +189,6 @@ impl Watch {
         }
         // These hosts are PostgreSQL servers from the connection URL that do not answer, or that are another primary. The cluster
         // could still be running on one of them.
-        let hosts = self.database.unconfirmed_hosts(&identity).await;
-        Ok((!hosts.is_empty()).then(|| RecoveryObstacle::UnconfirmedHosts(hosts.join(", "))))
+        Ok(super::heartbeat::unconfirmed_hosts(&*self.database, &identity).await)
     }
 }
