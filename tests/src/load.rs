@@ -3,6 +3,7 @@
 //! Each row starts a fresh server with its accounts already created, applies load for a warm-up and a measured window, and
 //! reads the resource usage of the server's processes. Rivals get the same clients, SCRAM keys, certificate and PostgreSQL.
 
+pub mod app;
 pub mod baseline;
 pub mod browser;
 pub mod certs;

@@ -47,6 +47,7 @@ mod proxies;
 mod pubsub;
 mod released;
 mod removal;
+mod round_trips;
 mod routes;
 mod sourced;
 mod sources;

@@ -108,7 +108,8 @@ impl Clients {
         Ok((connection, features))
     }
 
-    async fn bind(
+    /// Binds a resource, and enables stream management if `enable` has it.
+    pub async fn start_session(
         &self,
         connection: &mut Connection,
         features: &[u8],
@@ -139,6 +140,20 @@ impl Clients {
                 ..Management::default()
             });
         }
+        Ok(())
+    }
+
+    /// Starts a session, asks for the roster and becomes available.
+    async fn bind(
+        &self,
+        connection: &mut Connection,
+        features: &[u8],
+        resource: &str,
+        enable: Features,
+    ) -> Result<()> {
+        self.start_session(connection, features, resource, enable)
+            .await?;
+
         connection.push_stanza("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>");
         if enable.carbons {
             connection
