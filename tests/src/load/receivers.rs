@@ -18,6 +18,7 @@ use crate::scripts::run::PASSWORD;
 
 /// The component that receives push notifications.
 const APP_SERVER: &str = "push.localhost";
+const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
 
 /// Both receivers. They stop when this value is dropped.
 pub struct Receivers {
@@ -60,12 +61,26 @@ impl Receivers {
         )
     }
 
-    /// Connects the app server to the server on this address.
+    /// Connects the app server to the server on this address, and again whenever that server has restarted.
     pub async fn connect(&mut self, address: Ipv4Addr) -> Result<()> {
         let tls = Arc::unwrap_or_clone(certs::client_config()?);
-        let app_server = component::connect((address, self.component_port), APP_SERVER, tls);
-        let accepting = accept_pushes(app_server.await?, self.pushes.clone());
-        self.tasks.spawn(accepting);
+        let listener = (address, self.component_port);
+        let mut app_server = component::connect(listener, APP_SERVER, tls.clone()).await?;
+
+        let pushes = self.pushes.clone();
+        self.tasks.spawn(async move {
+            loop {
+                let _disconnected = accept_pushes(app_server, pushes.clone()).await;
+
+                app_server = loop {
+                    tokio::time::sleep(RECONNECT_PAUSE).await;
+                    if let Ok(again) = component::connect(listener, APP_SERVER, tls.clone()).await {
+                        break again;
+                    }
+                };
+            }
+        });
+
         Ok(())
     }
 

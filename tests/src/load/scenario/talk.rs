@@ -6,6 +6,7 @@
 pub mod capacity;
 mod counters;
 mod crowd;
+mod cursor;
 mod disturbance;
 mod person;
 mod phone;
@@ -65,12 +66,7 @@ pub struct TalkOptions {
     #[arg(long)]
     without_capacity: bool,
     /// Disturb Eider's cluster at the end. Without a search, `--talk-start` is taken as its capacity.
-    #[arg(
-        long,
-        value_enum,
-        value_delimiter = ',',
-        conflicts_with = "talk_groups"
-    )]
+    #[arg(long, value_enum, value_delimiter = ',')]
     disturb: Vec<Disturbance>,
 }
 

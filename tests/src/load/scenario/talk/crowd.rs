@@ -111,7 +111,8 @@ impl Crowd {
             if population.has_groups {
                 connections = form_group(population, first, &members[0], connections).await?;
             }
-            for (phone, mut connection) in phones.into_iter().zip(connections) {
+            for (mut phone, mut connection) in phones.into_iter().zip(connections) {
+                phone.is_in_group = population.has_groups;
                 // `receivers` includes the push app server. It is only started for Eider.
                 if population.sleeps(phone.account) && crowd.target.receivers.is_some() {
                     connection.ask(&enable_push()).await?;
@@ -224,7 +225,8 @@ impl Crowd {
     }
 }
 
-/// Makes the group that begins with the person `first` a members-only room that shows real addresses, as apps create it.
+/// Makes the group that begins with the person `first` a persistent, members-only room that shows real addresses, as apps
+/// create it.
 async fn form_group(
     population: Population,
     first: u32,
@@ -235,8 +237,9 @@ async fn form_group(
     let members = population.group(first);
     let owner = connections.first_mut().context("the group is empty")?;
     room::create(owner, &address, &room::ROLES).await?;
-    let field = "<field var='muc#roomconfig_whois'><value>anyone</value></field>";
-    room::configure(owner, &address, field).await?;
+    let fields = "<field var='muc#roomconfig_whois'><value>anyone</value></field>\
+                  <field var='muc#roomconfig_persistentroom'><value>1</value></field>";
+    room::configure(owner, &address, fields).await?;
     restrict(owner, &address, clients, first + 1..members.end).await?;
     let (inside, _) = room::join_all(connections, &address, members.end - first).await?;
     Ok(inside)

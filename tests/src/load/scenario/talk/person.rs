@@ -22,7 +22,8 @@ use crate::fuzz::Random;
 use crate::load::client::RESOURCE;
 use crate::load::connection::Connection;
 use crate::load::measure::Recorder;
-use crate::load::scanner::{attribute, contains};
+use crate::load::scanner::{attribute, contains, is_error};
+use crate::load::scenario::room::is_subject;
 
 /// One of this many occupants has the group open, and sends a read marker.
 const OCCUPANTS_PER_READER: usize = 5;
@@ -103,7 +104,7 @@ impl Person {
                 .stay_connected(&mut connection, &mut cues)
                 .await
                 .is_err();
-            let old = connection
+            let mut old = connection
                 .management
                 .take()
                 .context("no stream management")?;
@@ -113,9 +114,16 @@ impl Person {
                 connection = self.phone.reconnect(&old).await?;
                 continue;
             }
-            if let Cue::Wake(at) = cues.recv().await.context("the schedule has ended")? {
-                sleep_until(at.into()).await;
-            }
+
+            let wakes_at = loop {
+                match cues.recv().await.context("the schedule has ended")? {
+                    Cue::Wake(at) => break at,
+                    Cue::ForgetSession => old.id = None,
+                    Cue::Type(_) | Cue::Send(..) => {}
+                }
+            };
+            sleep_until(wakes_at.into()).await;
+
             connection = self.phone.reconnect(&old).await?;
             if connection
                 .management
@@ -189,6 +197,9 @@ impl Person {
     /// Counts a stanza. Returns the receipt or the archive query that must follow it.
     fn receive(&mut self, stanza: &[u8]) -> Option<String> {
         if !stanza.starts_with(b"<message") {
+            if is_error(stanza) {
+                self.tally.note(stanza);
+            }
             return self.phone.next_page(stanza);
         }
         self.tally.note(stanza);
@@ -199,21 +210,32 @@ impl Person {
             Some("chat") => {
                 let stanza_id = id_of(stanza, "<stanza-id");
                 if let Some(stanza_id) = stanza_id {
-                    self.phone.note_archived(stanza_id);
+                    self.phone.own_archive.note(stanza_id);
                 }
                 self.receive_chat(stanza, stanza_id.unwrap_or_default())
             }
-            Some("groupchat") if !self.sleeps && contains(stanza, "<body") => {
-                self.read_in_group(stanza);
+            Some("groupchat") if self.sleeps => None,
+            // A query before the join has ended could leave a gap.
+            Some("groupchat") if is_subject(stanza) => self.phone.group_archive.query_if_behind(),
+            Some("groupchat") => {
+                let stanza_id = id_of(stanza, "<stanza-id");
+                if let Some(stanza_id) = stanza_id {
+                    self.phone.group_archive.note(stanza_id);
+                }
+                self.read_in_group(stanza, stanza_id.unwrap_or_default());
                 None
             }
             _ => None,
         }
     }
 
-    /// Handles a result of an archive query, unless it is one of the person's own messages.
+    /// Handles a result of an archive query, unless it is one of the person's own direct messages.
     fn receive_archived(&mut self, result: &[u8], stanza_id: &str) -> Option<String> {
         let message = &result[memmem::rfind(result, b"<message")?..];
+        if attribute(message, "type") == Some("groupchat") {
+            self.read_in_group(message, stanza_id);
+            return None;
+        }
         if attribute(message, "from")? == self.jid {
             return None;
         }
@@ -252,9 +274,9 @@ impl Person {
     }
 
     fn read_chat(&mut self, message: &[u8], stanza_id: &str) -> Option<String> {
-        self.expected_messages -= 1;
         let id = attribute(message, "id")?;
         let latency = self.count_once(message, "<message", stanza_id)?;
+        self.expected_messages -= 1;
         self.recorder.count(1);
         // A sleeping phone's delay is set by the schedule.
         if !self.sleeps {
@@ -265,14 +287,18 @@ impl Person {
         Some(stanzas::receipt(&writer, id))
     }
 
-    fn read_in_group(&mut self, message: &[u8]) -> Option<()> {
-        let latency = self.tally.count(attribute(message, "id")?)?;
+    fn read_in_group(&mut self, message: &[u8], stanza_id: &str) -> Option<()> {
+        if !contains(message, "<body") {
+            return None;
+        }
+
+        let latency = self.count_once(message, "<message", stanza_id)?;
         self.recorder.latency(latency.as_nanos() as u64);
         if attribute(message, "from")? == self.occupant {
             self.recorder.count(1);
         } else if self.random.below(OCCUPANTS_PER_READER) == 0 {
             let group = To::Group(room(self.phone.account));
-            self.mark_later(&group, id_of(message, "<stanza-id")?);
+            self.mark_later(&group, stanza_id);
         }
         Some(())
     }

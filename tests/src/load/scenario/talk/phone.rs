@@ -8,9 +8,13 @@ use anyhow::{Context, Result};
 use memchr::memmem;
 use tokio::time::sleep;
 
+use super::cursor::Cursor;
+use super::schedule::{GROUP_SIZE, room};
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
-use crate::load::scanner::{attribute, text_after};
+use crate::load::scanner::attribute;
+use crate::load::scenario::room::join_presence;
+use crate::load::server::ROOMS;
 
 /// A phone gives up if no member has accepted it for this long.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -23,9 +27,9 @@ pub struct Phone {
     member: usize,
     /// The last stanzas that were sent, including all that the server has not acknowledged.
     unacknowledged: VecDeque<String>,
-    /// The stanza-id up to which the phone has its whole archive.
-    caught_up_to: Option<String>,
-    is_catching_up: bool,
+    pub is_in_group: bool,
+    pub own_archive: Cursor,
+    pub group_archive: Cursor,
 }
 
 impl Phone {
@@ -35,8 +39,9 @@ impl Phone {
             members,
             member,
             unacknowledged: VecDeque::new(),
-            caught_up_to: None,
-            is_catching_up: false,
+            is_in_group: false,
+            own_archive: Cursor::new(None),
+            group_archive: Cursor::new(Some(room(account))),
         }
     }
 
@@ -59,7 +64,8 @@ impl Phone {
         self.unacknowledged.drain(..older);
     }
 
-    /// Resumes the session, or logs in and starts to catch up. Then it resends the stanzas that the server has not counted.
+    /// Resumes the session, or logs in, joins the group and starts to catch up. Then it resends the stanzas that the server has
+    /// not counted.
     pub async fn reconnect(&mut self, old: &Management) -> Result<Connection> {
         let (mut connection, is_resumed) = self.try_members(old).await?;
         let counts = connection.management.as_mut();
@@ -71,8 +77,14 @@ impl Phone {
             self.keep_last(old.sent - old.acknowledged);
             self.unacknowledged
                 .retain(|stanza| stanza.starts_with("<message"));
-            self.unacknowledged.push_front(self.archive_query());
-            self.is_catching_up = true;
+
+            self.own_archive.fall_behind();
+            self.unacknowledged.push_front(self.own_archive.query());
+            if self.is_in_group {
+                self.group_archive.fall_behind();
+                let join = join_presence(&room(self.account), self.account % GROUP_SIZE);
+                self.unacknowledged.push_front(join);
+            }
         }
         for stanza in std::mem::take(&mut self.unacknowledged) {
             self.send(&mut connection, stanza);
@@ -93,32 +105,14 @@ impl Phone {
         }
     }
 
-    /// Records the stanza-id of a message that has arrived live.
-    pub fn note_archived(&mut self, stanza_id: &str) {
-        if !self.is_catching_up {
-            self.caught_up_to = Some(stanza_id.to_owned());
-        }
-    }
-
-    /// If this IQ ends a page of the archive, returns the query for the next page, if there is one.
+    /// If this IQ ends a page of an archive, returns the query for the next page, if there is one.
     pub fn next_page(&mut self, iq: &[u8]) -> Option<String> {
         let fin = &iq[memmem::find(iq, b"<fin ")?..];
-        if let Some(last) = text_after(fin, "<last") {
-            self.caught_up_to = Some(last.to_owned());
-        }
-        self.is_catching_up = attribute(fin, "complete") != Some("true");
-        self.is_catching_up.then(|| self.archive_query())
-    }
 
-    fn archive_query(&self) -> String {
-        let after = self
-            .caught_up_to
-            .as_ref()
-            .map(|id| format!("<after>{id}</after>"));
-        format!(
-            "<iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'>\
-             <set xmlns='http://jabber.org/protocol/rsm'><max>50</max>{}</set></query></iq>",
-            after.unwrap_or_default()
-        )
+        if attribute(iq, "from").is_some_and(|from| from.ends_with(ROOMS)) {
+            self.group_archive.next_page(fin)
+        } else {
+            self.own_archive.next_page(fin)
+        }
     }
 }
