@@ -63,18 +63,6 @@ pub struct App {
 }
 
 impl App {
-    /// Runs all steps of a login.
-    pub async fn log_in(clients: &Clients, account: u32, device: u32) -> Result<Self> {
-        let mut app = Self::connect(clients, account, device).await?;
-
-        app.come_online().await.context("roster and presence")?;
-        app.read_own_archive().await.context("own archive")?;
-        app.join_rooms().await.context("joins")?;
-        app.read_room_archives().await.context("room archives")?;
-
-        Ok(app)
-    }
-
     /// Authenticates, binds, and enables stream management.
     pub async fn connect(clients: &Clients, account: u32, device: u32) -> Result<Self> {
         let (mut connection, features) = clients.authenticate(account).await?;
@@ -89,6 +77,14 @@ impl App {
             jid: clients.jid(account),
             device,
         })
+    }
+
+    /// Runs all steps of a login that follow [`Self::connect`].
+    pub async fn catch_up(&mut self) -> Result<()> {
+        self.come_online().await.context("roster and presence")?;
+        self.read_own_archive().await.context("own archive")?;
+        self.join_rooms().await.context("joins")?;
+        self.read_room_archives().await.context("room archives")
     }
 
     /// Reads the roster, sends presence, and waits for the PEP item of each contact.

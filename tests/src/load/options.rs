@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use super::scenario::churn::ChurnOptions;
 use super::scenario::cluster::ClusterOptions;
+use super::scenario::crowd::CrowdOptions;
 use super::scenario::day::DayOptions;
 use super::scenario::talk::TalkOptions;
 use super::server::{Engine, Kind};
@@ -89,6 +91,10 @@ pub enum Scenario {
     FirstScreen,
     /// A group message to 49 sleeping phones, with and without the badge.
     Badge,
+    /// Ten times as many clients return as can log in, while PostgreSQL is slow.
+    Crowd,
+    /// The heap and the tasks while logins, rooms and accounts come and go.
+    Churn,
     /// All clients return at once.
     Storm,
     /// All clients return at once, after a restart.
@@ -250,6 +256,12 @@ pub struct RunOptions {
     /// The options of the scenario `talk`.
     #[command(flatten)]
     pub talk: TalkOptions,
+    /// The options of the scenario `crowd`.
+    #[command(flatten)]
+    pub crowd: CrowdOptions,
+    /// The options of the scenario `churn`.
+    #[command(flatten)]
+    pub churn: ChurnOptions,
 }
 
 impl RunOptions {

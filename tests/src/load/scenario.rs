@@ -3,8 +3,10 @@
 pub mod archive;
 pub mod archive_move;
 pub mod chat;
+pub mod churn;
 pub mod cluster;
 pub mod console;
+pub mod crowd;
 pub mod day;
 pub mod death;
 pub mod fanout;
@@ -61,6 +63,8 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Federation => federation::measure(run).await,
         Scenario::Cluster => cluster::measure(run).await,
         Scenario::Talk => talk::measure(run).await,
+        Scenario::Crowd => Box::pin(crowd::measure(run)).await,
+        Scenario::Churn => Box::pin(churn::measure(run)).await,
         Scenario::Storm => storm::measure(run, false).await,
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),

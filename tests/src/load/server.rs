@@ -1,6 +1,7 @@
 //! The servers under load. Each row starts a fresh one, with its accounts and rosters created in
 //! advance.
 
+mod distant;
 mod eider;
 mod ejabberd;
 mod members;
@@ -30,6 +31,7 @@ use super::transport::TransportKind;
 use crate::harness::postgres::new_directory;
 use crate::harness::{free_port, http_get, log_tail};
 
+pub use distant::Distant;
 pub use eider::{binary as eider_binary, fill as add_accounts};
 pub use ejabberd::{command as ejabberd_command, version as ejabberd_version};
 pub use members::Members;

@@ -11,17 +11,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
 use tokio::task::{JoinSet, block_in_place};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use super::crowd::Crowd;
 use super::{Fault, members};
-use crate::harness::Cluster;
 use crate::harness::network::{self, DATABASE};
+use crate::harness::{Cluster, copy_delayed};
 
 /// In each direction.
 const DELAY: Duration = Duration::from_millis(300);
@@ -29,9 +26,6 @@ const DELAY: Duration = Duration::from_millis(300);
 const DURATION: Duration = Duration::from_secs(20);
 /// A start needs about eighty round trips to the database, which is close to what the harness normally waits.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
-/// Reads that may be under way in one direction of a connection, and the size of each.
-const CHUNKS_MAX: usize = 4_096;
-const CHUNK_BYTES: usize = 16 * 1024;
 
 /// At this delay a connection runs fewer than two statements a second, and the default pools cannot keep up with the test's
 /// logins.
@@ -204,32 +198,9 @@ async fn proxy_connection(from: TcpStream, target: SocketAddr, is_on: Arc<Atomic
     };
     let _ = (from.set_nodelay(true), to.set_nodelay(true));
     let (from, to) = (from.into_split(), to.into_split());
-    tokio::join!(copy(from.0, to.1, &is_on), copy(to.0, from.1, &is_on));
-}
-
-/// Copies one direction of a connection. Reading continues while earlier chunks wait for their time, so the delay of one chunk is
-/// not added to that of the next.
-async fn copy(mut source: OwnedReadHalf, mut sink: OwnedWriteHalf, is_on: &AtomicBool) {
-    let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
-    let read = async move {
-        let mut buffer = vec![0; CHUNK_BYTES];
-        while let Ok(length @ 1..) = source.read(&mut buffer).await {
-            let chunk = (
-                Instant::now() + current_delay(is_on),
-                buffer[..length].to_vec(),
-            );
-            if queue.send(chunk).await.is_err() {
-                return;
-            }
-        }
-    };
-    let write = async move {
-        while let Some((deliver_at, chunk)) = queued.recv().await {
-            sleep_until(deliver_at).await;
-            if sink.write_all(&chunk).await.is_err() {
-                return;
-            }
-        }
-    };
-    tokio::join!(read, write);
+    let delay = || current_delay(&is_on);
+    tokio::join!(
+        copy_delayed(from.0, to.1, delay),
+        copy_delayed(to.0, from.1, delay)
+    );
 }

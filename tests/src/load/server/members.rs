@@ -47,8 +47,8 @@ fn plan_of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Cluster> {
 }
 
 /// Creates the accounts of `plan` before the members start.
-async fn fill(cluster: &Cluster, plan: &Plan) -> Result<()> {
-    let mut config = PostgresConfig::new(&cluster.dsn);
+pub(super) async fn fill(dsn: &str, plan: &Plan) -> Result<()> {
+    let mut config = PostgresConfig::new(dsn);
     config.synchronous_commit = Some("off".to_owned());
     let storage = eider_storage::open(&Config::Postgres(config)).await?;
     eider::fill(storage.clone(), plan).await?;
@@ -103,7 +103,7 @@ impl Members {
                 member.change_config(&receivers.sections(member.address))?;
             }
         }
-        fill(&cluster, plan).await?;
+        fill(&cluster.dsn, plan).await?;
         Self::run_spread(site, cluster)
     }
 
@@ -180,7 +180,7 @@ impl Members {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);
             Cluster::plan(database, running, &extra)
         })?;
-        fill(&cluster, plan).await?;
+        fill(&cluster.dsn, plan).await?;
         Self::run(site, cluster, running)
     }
 
