@@ -12,6 +12,7 @@ pub mod networks;
 pub mod orphans;
 pub mod programs;
 pub mod random;
+pub mod retry;
 pub mod sealed_ids;
 pub mod slots;
 pub mod tasks;

@@ -31,6 +31,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::roster::query;
+use futures_util::FutureExt as _;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -526,6 +527,40 @@ impl Rosters {
         // The insert fails if the roster was written meanwhile. The next reader then queries the database again.
         let _ = guard.insert(contacts.clone());
         Ok(contacts.with_view(self.groups.view(account)))
+    }
+
+    /// Loads those of the rosters that are not cached, with one statement for all. Large ones are left to [`Rosters::contacts`].
+    ///
+    /// # Errors
+    /// Fails if the query fails.
+    pub async fn preload(&self, accounts: &[AccountId]) -> Result<(), eider_storage::Error> {
+        const ITEMS_MAX: u32 = 250;
+        let mut missing = Vec::new();
+        let mut guards = Vec::new();
+        for account in accounts {
+            if let Some(Err(guard)) = self
+                .contacts
+                .get_value_or_guard_async(account)
+                .now_or_never()
+            {
+                missing.push(*account);
+                guards.push(guard);
+            }
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+
+        let rosters = self
+            .storage
+            .roster_items_of_all(&missing, ITEMS_MAX)
+            .await?;
+        for (guard, items) in guards.into_iter().zip(rosters) {
+            if let Some(items) = items {
+                let _ = guard.insert(Contacts::new(items));
+            }
+        }
+        Ok(())
     }
 
     /// Applies a stored change to the cache. `remove` also cancels the guard of a load that is in progress in `contacts`, so that

@@ -263,18 +263,10 @@ impl Engine {
         entity: &Jid,
     ) -> Result<Rights, Problem> {
         let bare = entity.bare();
+        let as_contact = self.rights_as_contact(call, node, &bare).await?;
         if call.authority.is_owner(&bare) {
-            return Ok(Rights::owner());
+            return Ok(as_contact);
         }
-        let contact = match &call.authority.sole_owner {
-            Some(owner) => self.audience.contact(owner, &bare).await?,
-            None if node.config.uses_roster() => {
-                let mut owners = self.owners(call, &node.name).await?;
-                owners.extend(call.authority.admins.iter().cloned());
-                self.contact_of(&owners, &node.config, &bare).await?
-            }
-            None => Contact::stranger(&bare),
-        };
         let affiliations = self.storage.pubsub_affiliations(
             call.service.as_str(),
             Some(&node.name),
@@ -302,11 +294,38 @@ impl Engine {
         subids.retain(|id| !id.is_empty());
         Ok(Rights {
             affiliation,
+            subscription,
+            subids,
+            ..as_contact
+        })
+    }
+
+    /// The rights of an entity that has no affiliation with the node and no subscription to it.
+    pub(crate) async fn rights_as_contact(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        bare: &BareJid,
+    ) -> Result<Rights, Problem> {
+        if call.authority.is_owner(bare) {
+            return Ok(Rights::owner());
+        }
+        let contact = match &call.authority.sole_owner {
+            Some(owner) => self.audience.contact(owner, bare).await?,
+            None if node.config.uses_roster() => {
+                let mut owners = self.owners(call, &node.name).await?;
+                owners.extend(call.authority.admins.iter().cloned());
+                self.contact_of(&owners, &node.config, bare).await?
+            }
+            None => Contact::stranger(bare),
+        };
+        Ok(Rights {
+            affiliation: Affiliation::None,
             sees_presence: contact.sees_presence,
             groups: contact.groups,
-            subscription,
+            subscription: SubscriptionState::None,
             blocked: contact.blocked,
-            subids,
+            subids: Vec::new(),
         })
     }
 

@@ -216,6 +216,14 @@ impl Problem {
             _ => error.text(self.to_string()),
         }
     }
+
+    /// The error of work that reads the database for nobody's request, and so can fail only there.
+    pub fn into_storage(self) -> eider_storage::Error {
+        match self {
+            Problem::Storage(error) => error,
+            other => eider_storage::Error::Other(other.to_string()),
+        }
+    }
 }
 
 #[cfg(test)]

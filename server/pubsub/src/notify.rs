@@ -10,6 +10,7 @@
 
 use std::collections::HashSet;
 
+use eider_storage::LastItem;
 use eider_storage::{PubsubItem, PubsubRelation, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -302,6 +303,43 @@ impl Engine {
             });
         }
         Ok(notices)
+    }
+
+    /// A page of the nodes in these accounts' PEP services that have an item, and that `to` wants.
+    pub async fn find_last_items(
+        &self,
+        accounts: &[String],
+        to: &Jid,
+        wanted: &[String],
+        after: i64,
+    ) -> Result<Vec<LastItem>, eider_storage::Error> {
+        let wanted = &wanted[..wanted.len().min(MAX_WANTED_NODES)];
+        self.storage
+            .pubsub_last_items_of_all(accounts, wanted, to.bare_str(), after)
+            .await
+    }
+
+    /// Like [`Engine::last_items`] for one result of [`Engine::find_last_items`], and usually without a query.
+    pub async fn last_item_for(
+        &self,
+        call: &Call<'_>,
+        found: &LastItem,
+    ) -> Result<Option<Element>, Problem> {
+        let node = Node::read(found.node.clone())?;
+        if !sends_last(&node.config) {
+            return Ok(None);
+        }
+        let (Some(item), false) = (&found.item, found.has_relation) else {
+            let mut notices = self.last_items(call, call.from, &[node.name]).await?;
+            return Ok(notices.pop().map(|notice| notice.message));
+        };
+
+        let rights = self
+            .rights_as_contact(call, &node, &call.from.bare())
+            .await?;
+        let is_sent =
+            rights.is_auto_subscribed(&node.config) && !has_expired(&node, item.at, call.now);
+        Ok(is_sent.then(|| last_item_message(call.service, &(call.token)(), &node, item)))
     }
 }
 

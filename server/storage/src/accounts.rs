@@ -109,6 +109,19 @@ pub trait Accounts: Sync {
         localpart: &str,
     ) -> Result<Option<LoginRecord>, Error>;
 
+    /// [`Accounts::account_login`] for several accounts, in the order of `localparts`. On PostgreSQL, it is one statement.
+    async fn account_logins(
+        &self,
+        host: &str,
+        localparts: &[String],
+    ) -> Result<Vec<Option<LoginRecord>>, Error> {
+        let mut found = Vec::new();
+        for localpart in localparts {
+            found.push(self.account_login(host, localpart).await?);
+        }
+        Ok(found)
+    }
+
     /// Like `account_login`, but finds the account by its id.
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error>;
 

@@ -46,6 +46,7 @@ mod progress;
 mod pubsub;
 mod pubsub_collections;
 mod pubsub_events;
+mod pubsub_last_items;
 mod push;
 mod reports;
 mod rooms;
@@ -126,6 +127,7 @@ pub use pubsub_collections::{
     COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, PubsubCollections, PubsubMove,
 };
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubPendingNode};
+pub use pubsub_last_items::{LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
 pub use push::{Push, PushDue, PushRegistration};
 pub use reports::{Report, ReportMark, Reports};
 pub use rooms::{
@@ -175,6 +177,7 @@ pub trait Storage:
     + Pubsub
     + PubsubCollections
     + PubsubEvents
+    + PubsubLastItems
     + Push
     + Reports
     + Rooms

@@ -32,7 +32,7 @@ pub(crate) mod partitions;
 pub(crate) mod pool;
 mod preferences;
 pub(crate) mod primaries;
-mod pubsub;
+pub(crate) mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;

@@ -96,9 +96,24 @@ pub struct PendingRequest {
 }
 
 #[async_trait]
-pub trait Roster {
+pub trait Roster: Sync {
     /// The whole roster in one statement.
     async fn roster_items(&self, account: AccountId) -> Result<RosterSnapshot, Error>;
+
+    /// The items of several rosters, in the order of `accounts`. A roster with more than `items_max` is `None`. On PostgreSQL, it is
+    /// one statement.
+    async fn roster_items_of_all(
+        &self,
+        accounts: &[AccountId],
+        items_max: u32,
+    ) -> Result<Vec<Option<Vec<RosterItem>>>, Error> {
+        let mut rosters = Vec::new();
+        for account in accounts {
+            let items = self.roster_items(*account).await?.items;
+            rosters.push((items.len() <= items_max as usize).then_some(items));
+        }
+        Ok(rosters)
+    }
 
     /// One item, hidden or not.
     async fn roster_item(&self, account: AccountId, jid: &str)

@@ -17,7 +17,7 @@ pub(crate) mod maintenance;
 pub(crate) mod migrate;
 mod outbox;
 mod preferences;
-mod pubsub;
+pub(crate) mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;

@@ -5,6 +5,7 @@
 //! it sees. A *service* here is an account's bare JID, and a *notice* is a notification with its recipients.
 
 pub mod audience;
+mod last_items;
 mod notices;
 mod profile;
 
@@ -120,12 +121,6 @@ pub(crate) const CAPABILITIES_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// The limit on concurrent reads of last items over all sessions, so that a burst of presence cannot saturate the database.
-const LAST_ITEMS_AT_ONCE: usize = 32;
-
-/// The number of nodes whose last items are read at once. It is small because an item can be 256 KiB.
-pub const LAST_ITEMS_NODES: usize = 16;
-
 pub struct PepParts {
     pub config: ConfigWatch,
     pub engine: Engine,
@@ -141,8 +136,6 @@ pub struct PepParts {
 /// The pubsub (PEP) service of all local accounts.
 pub struct Pep {
     parts: PepParts,
-    /// Limits the concurrent reads of last items.
-    turns: Semaphore,
 }
 
 /// Generates an unguessable id from 128 random bits.
@@ -160,20 +153,12 @@ fn now() -> Timestamp {
 
 impl Pep {
     pub fn new(parts: PepParts) -> Pep {
-        Pep {
-            parts,
-            turns: Semaphore::new(LAST_ITEMS_AT_ONCE),
-        }
+        Pep { parts }
     }
 
     /// The pubsub engine, which the hosts' pubsub services use too.
     pub fn engine(&self) -> &Engine {
         &self.parts.engine
-    }
-
-    /// Waits for a permit to read last items. Hold it during the read.
-    pub async fn acquire_read_permit(&self) -> Option<SemaphorePermit<'_>> {
-        self.turns.acquire().await.ok()
     }
 
     /// The context in which the pubsub engine runs a request of `from` to the account `service`. `set` is true for an IQ set.
@@ -346,61 +331,6 @@ impl Pep {
         self.start_last_items(session, nodes);
     }
 
-    fn start_last_items(self: &Arc<Self>, session: &Arc<SessionHandle>, nodes: Vec<String>) {
-        let (pep, to) = (self.clone(), session.clone());
-        session.last_items.start(session.ended(), async move {
-            let mut services = vec![to.bare.clone()];
-            if pep.parts.remote_domains.has(&to.full) {
-                // A federated client has no roster here. Use the local accounts to which it has sent presence.
-                services = to.directed().iter().map(Jid::bare).collect();
-            }
-            if let Some(account) = to.account
-                && let Ok(contacts) = pep.parts.rosters.contacts(account).await
-            {
-                // The subscription state `to` means that the account sees the contact's presence.
-                let seen = contacts.iter().filter(|contact| contact.state.to());
-                services.extend(seen.map(|contact| contact.jid.clone()));
-            }
-            for service in services {
-                pep.last_items(&service, &to, &nodes).await;
-            }
-        });
-    }
-
-    /// Sends the last items of a service's nodes, as fast as the client reads them.
-    async fn last_items(&self, service: &BareJid, to: &SessionHandle, nodes: &[String]) {
-        // A federated contact's items are sent by its own server.
-        if self.parts.config.borrow().host(service.domain()).is_none() {
-            return;
-        }
-        for nodes in nodes.chunks(LAST_ITEMS_NODES) {
-            let last_items = async {
-                // The permit covers only the read, not the wait for a slow client.
-                let _permit = self.acquire_read_permit().await;
-                let from = to.full.clone();
-                let call = self.call(service, &from, false);
-                self.parts.engine.last_items(&call, &to.full, nodes).await
-            };
-            match last_items.await {
-                Ok(notices) => {
-                    if self.blocks(&to.bare, service).await {
-                        return;
-                    }
-                    for notice in notices {
-                        let stanza = Stanza::from_element(&notice.message);
-                        let addressed = stanza.rewrite().to(to.full.clone()).build();
-                        // Leave the other half of the mailbox free for other stanzas.
-                        to.mailbox.half_empty().await;
-                        to.mailbox.push_when_room(Delivery::copy(addressed)).await;
-                    }
-                }
-                Err(error) => {
-                    tracing::warn!(%service, %error, "cannot send the last published PEP items")
-                }
-            }
-        }
-    }
-
     /// Handles a change to a contact's presence subscription. Its explicit subscriptions to nodes that it can no longer access
     /// end before this returns. `sees_more` means that it has gained the subscription, and gets the last items in the background.
     pub async fn contact_changed(
@@ -420,31 +350,6 @@ impl Pep {
         if sees_more {
             self.send_last_items(account, contact);
         }
-    }
-
-    /// Sends an account's last items to the clients of a contact, on whichever cluster member they are.
-    fn send_last_items(self: &Arc<Self>, account: &BareJid, contact: &BareJid) {
-        let peers = &self.parts.sessions.peers;
-        match peers.remote_slot(&contact.to_jid()) {
-            Some(slot) => {
-                let (viewer, account) = (contact.clone(), account.clone());
-                peers.send(slot, &messages::LastItems { viewer, account }, drop);
-            }
-            None => self.show_last_items(contact, account),
-        }
-    }
-
-    /// Sends an account's last items to the clients of `viewer`, whose sessions are on this server.
-    pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
-        let (pep, account) = (self.clone(), account.clone());
-        let sessions = self.parts.sessions.of(viewer.as_str());
-        tasks::spawn(async move {
-            for session in sessions {
-                if let Some(interests) = session.interests() {
-                    pep.last_items(&account, &session, interests.nodes()).await;
-                }
-            }
-        });
     }
 
     /// Handles an account's message to itself that answers a subscription request (XEP-0060 §8.6). Returns whether the message

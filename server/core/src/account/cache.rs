@@ -18,6 +18,8 @@ use eider_storage::{
     LoginRecord, Storage, Trust,
 };
 use eider_xmpp::jid::{BareJid, Jid};
+use futures_util::future::try_join_all;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
@@ -314,6 +316,54 @@ impl AccountCache {
             }
             None => None,
         };
+        let loaded = self.complete(account, record).await?;
+        // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
+        let _ = guard.insert(loaded.clone());
+        Ok(loaded)
+    }
+
+    /// Loads those of a host's accounts that are not cached, with one statement for all.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn preload(
+        &self,
+        host: &str,
+        accounts: &[BareJid],
+    ) -> Result<(), eider_storage::Error> {
+        let mut missing = Vec::new();
+        let mut names = Vec::new();
+        for account in accounts {
+            // Waiting for an account that another task is loading could deadlock with that task's own batch.
+            if let Some(name) = account.localpart()
+                && let Some(Err(guard)) =
+                    self.cache.get_value_or_guard_async(account).now_or_never()
+            {
+                missing.push((account, guard));
+                names.push(name.to_owned());
+            }
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+
+        let records = self.storage.account_logins(host, &names).await?;
+        let mut completing = Vec::new();
+        for ((account, guard), record) in missing.into_iter().zip(records) {
+            completing.push(
+                self.complete(account, record)
+                    .map_ok(move |loaded| drop(guard.insert(loaded))),
+            );
+        }
+        try_join_all(completing).await.map(drop)
+    }
+
+    /// Reads the parts of an account that its record only mentions.
+    async fn complete(
+        &self,
+        account: &BareJid,
+        record: Option<LoginRecord>,
+    ) -> Result<MaybeAccount, eider_storage::Error> {
         let push = match &record {
             Some(record) if record.has_push => {
                 let devices = Devices::load(&*self.storage, record.id, account);
@@ -346,8 +396,6 @@ impl AccountCache {
                 self,
             ))
         });
-        // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
-        let _ = guard.insert(loaded.clone());
         Ok(loaded)
     }
 

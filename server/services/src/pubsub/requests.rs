@@ -10,6 +10,7 @@
 
 use std::sync::{Arc, Weak};
 
+use eider_base::retry;
 use eider_base::slots::Slot;
 use eider_base::tasks;
 use eider_config::{ConfigWatch, Host, NodeMakers};
@@ -25,7 +26,7 @@ use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::{Component, Target};
 use eider_pubsub::{Authority, Call, Limits, NodeConfig};
-use eider_xep::pep::{LAST_ITEMS_NODES, Pep, token};
+use eider_xep::pep::{Pep, token};
 use eider_xep::{Access, Answer, Request, Route, handler};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -33,6 +34,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::disco::{Identity, Info};
 use eider_xmpp::stanza::{Stanza, error_reply};
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -301,23 +303,30 @@ impl Shared {
         answer.map(Some).map_err(|problem| problem.to_error())
     }
 
-    /// Sends a client the last items of the nodes to which it or its account is subscribed, if a node is configured for that. The
-    /// permits, which are shared with PEP, limit how many such reads run at once.
-    async fn last_items(&self, session: &SessionHandle) -> Result<(), eider_pubsub::Problem> {
+    /// Sends a client the last items of the nodes to which it or its account is subscribed, if a node is configured for that.
+    async fn last_items(&self, session: &SessionHandle) -> Result<(), eider_storage::Error> {
+        /// Limits the payloads that are in memory at once.
+        const NODES_PER_READ: usize = 16;
         let Some(service) = self.service_of(&session.bare) else {
             return Ok(());
         };
         let from = session.full.clone();
         let call = self.call(&service, &from, Some(session), false);
         let engine = self.pep.engine();
-        let permit = self.pep.acquire_read_permit().await;
-        let nodes = engine.subscribed(&call).await?;
-        drop(permit);
-        for nodes in nodes.chunks(LAST_ITEMS_NODES) {
-            let permit = self.pep.acquire_read_permit().await;
-            let nodes = engine.nodes_sending_last_item(&call, nodes).await?;
-            let notices = engine.last_items(&call, &session.full, &nodes).await?;
-            drop(permit);
+        let nodes = retry::while_transient(|| {
+            engine
+                .subscribed(&call)
+                .map_err(eider_pubsub::Problem::into_storage)
+        })
+        .await?;
+        for nodes in nodes.chunks(NODES_PER_READ) {
+            let read = || async {
+                let nodes = engine.nodes_sending_last_item(&call, nodes).await?;
+                engine.last_items(&call, &session.full, &nodes).await
+            };
+            let notices =
+                retry::while_transient(|| read().map_err(eider_pubsub::Problem::into_storage))
+                    .await?;
             self.send(notices, true).await;
         }
         Ok(())

@@ -8,8 +8,11 @@
 //! and its small data, and adds its id to `removed_account`. `remove_step` then deletes the rest in batches. If that is
 //! interrupted, maintenance finds the id there and continues.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
+use sqlx::Row as _;
 use sqlx::postgres::PgRow;
 
 use super::archive_databases::erasure::record_removal;
@@ -45,7 +48,7 @@ macro_rules! login {
             status_columns!(),
             ", a.device_passwords, a.privacy_lists,
              EXISTS (SELECT 1 FROM private_xml x WHERE x.account = a.id
-             AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0'))
+             AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0')), a.localpart
              FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
@@ -159,6 +162,25 @@ impl Accounts for Postgres {
             .optional(sqlx::query(sql).bind(host).bind(localpart))
             .await?;
         row.as_ref().map(login).transpose()
+    }
+
+    async fn account_logins(
+        &self,
+        host: &str,
+        localparts: &[String],
+    ) -> Result<Vec<Option<LoginRecord>>, Error> {
+        let sql = login!("a.host = $1 AND a.localpart = ANY ($2)");
+        let rows = self
+            .all(sqlx::query(sql).bind(host).bind(localparts))
+            .await?;
+        let mut found = HashMap::<String, _>::new();
+        for row in &rows {
+            found.insert(get(row, row.len() - 1)?, login(row)?);
+        }
+        Ok(localparts
+            .iter()
+            .map(|name| found.get(name).cloned())
+            .collect())
     }
 
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error> {

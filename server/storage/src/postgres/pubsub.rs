@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The columns of the node `n` that the function `node` reads. The last two are its number of subscriptions and its collection.
-pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
+pub(crate) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
      coalesce((SELECT size.subscriptions FROM pubsub_size size WHERE size.node = n.id), 0),
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// The columns of a subscription that [`relation`] reads.

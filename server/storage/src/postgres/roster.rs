@@ -86,6 +86,25 @@ impl Roster for Postgres {
         Ok(snapshot)
     }
 
+    async fn roster_items_of_all(
+        &self,
+        accounts: &[AccountId],
+        items_max: u32,
+    ) -> Result<Vec<Option<Vec<RosterItem>>>, Error> {
+        let sql = "SELECT r.jid, r.name, r.contact_groups, r.subscription, r.ask, r.approved, r.hidden, r.version, r.shared, a.place
+                   FROM unnest($1::bigint[]) WITH ORDINALITY a (id, place),
+                   LATERAL (SELECT * FROM roster WHERE account = a.id ORDER BY jid LIMIT $2 + 1) r ORDER BY a.place, r.jid";
+        let ids: Vec<_> = accounts.iter().map(|account| account.0).collect();
+        let statement = sqlx::query(sql).bind(ids).bind(i64::from(items_max));
+
+        let mut rosters = vec![Vec::new(); accounts.len()];
+        for row in &self.all(statement).await? {
+            rosters[get::<i64>(row, 9)? as usize - 1].push(item(row)?);
+        }
+        let if_whole = |items: Vec<_>| (items.len() <= items_max as usize).then_some(items);
+        Ok(rosters.into_iter().map(if_whole).collect())
+    }
+
     async fn roster_item(
         &self,
         account: AccountId,

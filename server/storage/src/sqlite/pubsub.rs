@@ -16,7 +16,7 @@ use crate::{
     PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
 };
 
-pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
+pub(crate) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// The columns of a subscription that [`relation`] reads.
 const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";

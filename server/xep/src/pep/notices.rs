@@ -49,15 +49,17 @@ impl Pep {
         )
     }
 
-    /// Whether a local account blocks `service`, does not exist or cannot be loaded.
-    pub(super) async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
-        // Remote servers apply their own users' block lists.
+    /// Whether a local account blocks the owner of a service, or does not exist.
+    pub(super) async fn blocks(
+        &self,
+        account: &BareJid,
+        service: &BareJid,
+    ) -> Result<bool, eider_storage::Error> {
         if self.parts.remote_domains.has(&account.to_jid()) {
-            return false;
+            return Ok(false);
         }
-        let known = self.parts.cache.load(account).await;
-        let accepts = |cached: &CachedAccount| cached.allows(&service.to_jid(), PrivacyList::Skip);
-        !known.is_ok_and(|cached| cached.is_some_and(|cached| accepts(&cached)))
+        let known = self.parts.cache.load(account).await?;
+        Ok(!known.is_some_and(|cached| cached.allows(&service.to_jid(), PrivacyList::Skip)))
     }
 
     /// Delivers a notification to a recipient that this cluster member serves, unless the recipient blocks the publisher.
@@ -65,7 +67,7 @@ impl Pep {
         let Some(service) = stanza.from().map(Jid::bare) else {
             return;
         };
-        if self.blocks(&to.bare(), &service).await {
+        if self.blocks(&to.bare(), &service).await != Ok(false) {
             return;
         }
         let addressed = stanza.rewrite().to(to.clone()).build();

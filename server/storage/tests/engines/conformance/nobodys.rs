@@ -33,6 +33,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("host_revoke", "administrators only"),
     ("upload_host_bytes", "administrators only"),
     ("account_login", "by name: the login itself"),
+    ("account_logins", "by name, like account_login"),
     ("account_id", "by name: whom to deliver to"),
     ("account_list", "administrators only"),
     ("account_select", "administrators only"),

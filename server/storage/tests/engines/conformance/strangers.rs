@@ -326,6 +326,8 @@ async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
 
 async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {
     let bob = "bob@example.org";
+    let rosters = s.roster_items_of_all(&[eve], 9).await.unwrap();
+    coverage.check("roster_items_of_all", rosters == [Some(Vec::new())]);
     coverage.check(
         "roster_items",
         s.roster_items(eve).await.unwrap().items.is_empty(),

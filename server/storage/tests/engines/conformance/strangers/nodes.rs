@@ -35,6 +35,10 @@ pub(super) async fn reads(s: &Arc<dyn Storage>, node: i64, coverage: &mut Covera
     coverage.check("pubsub_bytes", s.pubsub_bytes(EVE).await.unwrap() == 0);
     let items = s.pubsub_last_items(EVE, &[NODE.into()]).await.unwrap();
     coverage.check("pubsub_last_items", items.is_empty());
+    let items = s
+        .pubsub_last_items_of_all(&[EVE.into()], &[NODE.into()], EVE, 0)
+        .await;
+    coverage.check("pubsub_last_items_of_all", items.unwrap().is_empty());
     let found = s
         .pubsub_subscriptions(EVE, None, Some("bob@example.org"))
         .await

@@ -1,0 +1,51 @@
+//! Repeats background work that has no client to report a temporary error to.
+
+use std::time::Duration;
+
+use eider_storage::Error;
+use tokio::time::{Instant, sleep};
+
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// Longer than a failover or a restart of the database. It limits how much work can pile up during a longer outage.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(600);
+
+/// Runs `work` again after each temporary error of the database. A failed write may have taken effect, so `work` must be safe to
+/// repeat.
+///
+/// # Errors
+/// A permanent error, or a temporary one that has lasted for ten minutes.
+pub async fn while_transient<T, F>(mut work: impl FnMut() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let began = Instant::now();
+    let mut pause = FIRST_PAUSE;
+    loop {
+        match work().await {
+            Err(error) if error.is_transient() && began.elapsed() < GIVE_UP_AFTER => {}
+            result => return result,
+        }
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(2 * pause);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_temporary_errors_are_retried() {
+        let mut results = [
+            Err(Error::Unavailable("busy".into())),
+            Err(Error::Fenced),
+            Ok(()),
+        ]
+        .into_iter();
+        let result = while_transient(|| ready(results.next().unwrap())).await;
+        assert_eq!(result, Err(Error::Fenced));
+    }
+}

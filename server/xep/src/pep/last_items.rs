@@ -1,0 +1,196 @@
+//! Sends a client the last items of its own account and of its contacts (XEP-0163 §4.3.4), which are read in batches.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use eider_base::{retry, tasks};
+use eider_core::peers::messages;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::Delivery;
+use eider_pubsub::Problem;
+use eider_storage::{Error, LAST_ITEMS_PAGE, LastItem};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+
+use super::Pep;
+
+/// The accounts in one statement.
+const BATCH_SERVICES: usize = 64;
+
+impl Pep {
+    /// Runs in a task that ends with the session, and replaces an earlier one.
+    pub(super) fn start_last_items(
+        self: &Arc<Self>,
+        session: &Arc<SessionHandle>,
+        nodes: Vec<String>,
+    ) {
+        let pep = self.clone();
+        let to = session.clone();
+        session.last_items.start(session.ended(), async move {
+            let sending = async {
+                let services = retry::while_transient(|| pep.services_seen_by(&to)).await?;
+                pep.last_items(services, &to, &nodes).await
+            };
+            log_failure(sending.await, &to);
+        });
+    }
+
+    /// Has the contact's home send it the account's last items.
+    pub(super) fn send_last_items(self: &Arc<Self>, account: &BareJid, contact: &BareJid) {
+        let peers = &self.parts.sessions.peers;
+        match peers.remote_slot(&contact.to_jid()) {
+            Some(slot) => {
+                let request = messages::LastItems {
+                    viewer: contact.clone(),
+                    account: account.clone(),
+                };
+                peers.send(slot, &request, drop);
+            }
+            None => self.show_last_items(contact, account),
+        }
+    }
+
+    /// Sends an account's last items to the resources of a local or remote viewer that this member serves.
+    pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
+        let pep = self.clone();
+        let account = account.clone();
+        let mut sessions = self.parts.sessions.of(viewer.as_str());
+        if sessions.is_empty() {
+            sessions = self.parts.remote_domains.present(viewer);
+        }
+        tasks::spawn(async move {
+            for session in sessions {
+                if let Some(interests) = session.interests() {
+                    let sending =
+                        pep.last_items(vec![account.clone()], &session, interests.nodes());
+                    log_failure(sending.await, &session);
+                }
+            }
+        });
+    }
+
+    async fn services_seen_by(&self, to: &SessionHandle) -> Result<Vec<BareJid>, Error> {
+        // A remote user's roster is unknown here, so the accounts that got its presence stand for its contacts.
+        if self.parts.remote_domains.has(&to.full) {
+            return Ok(to.directed().iter().map(Jid::bare).collect());
+        }
+        let mut services = vec![to.bare.clone()];
+        if let Some(account) = to.account {
+            let contacts = self.parts.rosters.contacts(account).await?;
+            let seen = contacts.iter().filter(|contact| contact.state.to());
+            services.extend(seen.map(|contact| contact.jid.clone()));
+        }
+        Ok(services)
+    }
+
+    async fn last_items(
+        &self,
+        mut services: Vec<BareJid>,
+        to: &SessionHandle,
+        nodes: &[String],
+    ) -> Result<(), Error> {
+        if nodes.is_empty() {
+            return Ok(());
+        }
+        services.retain(|service| self.parts.config.borrow().host(service.domain()).is_some());
+        for batch in services.chunks(BATCH_SERVICES) {
+            let mut after = 0;
+            loop {
+                let page =
+                    retry::while_transient(|| self.read_page(batch, to, nodes, after)).await?;
+                for (service, found) in &page {
+                    after = after.max(found.node.id);
+                    match retry::while_transient(|| self.send_last_item(service, found, to)).await {
+                        Err(error) if error.is_transient() => return Err(error),
+                        sent => log_failure(sent, to),
+                    }
+                }
+                if page.len() < LAST_ITEMS_PAGE as usize {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the items in the order of `services` and `nodes`.
+    async fn read_page<'a>(
+        &self,
+        services: &'a [BareJid],
+        to: &SessionHandle,
+        nodes: &[String],
+        after: i64,
+    ) -> Result<Vec<(&'a BareJid, LastItem)>, Error> {
+        let names: Vec<_> = services.iter().map(BareJid::to_string).collect();
+        let mut found = self
+            .engine()
+            .find_last_items(&names, &to.full, nodes, after)
+            .await?;
+        found.sort_by_cached_key(|one| nodes.iter().position(|name| *name == one.node.node));
+        let mut by_service = HashMap::<_, Vec<_>>::new();
+        for one in found {
+            by_service.entry(one.service.clone()).or_default().push(one);
+        }
+
+        let mut page = Vec::new();
+        let mut owners = BTreeMap::<_, Vec<_>>::new();
+        for service in services {
+            if let Some(items) = by_service.remove(service.as_str()) {
+                page.extend(items.into_iter().map(|item| (service, item)));
+                owners
+                    .entry(service.domain())
+                    .or_default()
+                    .push(service.clone());
+            }
+        }
+        for (host, accounts) in &owners {
+            self.preload_owners(host, accounts).await?;
+        }
+        Ok(page)
+    }
+
+    /// Caches the block lists and rosters that decide who may see these accounts' items.
+    async fn preload_owners(&self, host: &str, accounts: &[BareJid]) -> Result<(), Error> {
+        self.parts.cache.preload(host, accounts).await?;
+        let mut ids = Vec::new();
+        for account in accounts {
+            ids.extend(
+                self.parts
+                    .cache
+                    .load(account)
+                    .await?
+                    .map(|cached| cached.id),
+            );
+        }
+        self.parts.rosters.preload(&ids).await
+    }
+
+    async fn send_last_item(
+        &self,
+        service: &BareJid,
+        found: &LastItem,
+        to: &SessionHandle,
+    ) -> Result<(), Error> {
+        if self.blocks(&to.bare, service).await? {
+            return Ok(());
+        }
+        let call = self.call(service, &to.full, false);
+        let message = self.engine().last_item_for(&call, found).await;
+        if let Some(message) = message.map_err(Problem::into_storage)? {
+            let addressed = Stanza::from_element(&message)
+                .rewrite()
+                .to(to.full.clone())
+                .build();
+            // The other half of the mailbox stays free for live stanzas.
+            to.mailbox.half_empty().await;
+            to.mailbox.push_when_room(Delivery::copy(addressed)).await;
+        }
+        Ok(())
+    }
+}
+
+fn log_failure(result: Result<(), Error>, to: &SessionHandle) {
+    if let Err(error) = result {
+        tracing::warn!(jid = %to.full, %error, "cannot send the last published PEP items");
+    }
+}
