@@ -6,7 +6,7 @@ mod cross_member;
 mod delegated;
 mod duplicates;
 mod filters;
-mod history_reads;
+
 mod inbound;
 mod iq;
 mod new_recipients;
@@ -51,7 +51,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use history_reads::HistoryReads;
+
 use pending_requests::PendingRequests;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -127,8 +127,6 @@ pub struct Router {
     metrics: Arc<Metrics>,
     policy: Arc<Policy>,
     remote_domains: Arc<RemoteDomains>,
-    /// Limits how many duplicate checks read from the database at once.
-    history_reads: Arc<HistoryReads>,
     /// The IQ requests that this server has sent on someone's behalf, and that await a response.
     pending_requests: PendingRequests,
     /// Handles abuse reports from remote servers.
@@ -181,9 +179,7 @@ impl Router {
             writer: parts.writer.clone(),
             peers: parts.sessions.peers.clone(),
         };
-        let connections = parts.config.borrow().storage.archive_connections as usize;
         Router {
-            history_reads: Arc::new(HistoryReads::new(connections)),
             write_order: Arc::default(),
             config: parts.config,
             cache: parts.cache,

@@ -344,6 +344,14 @@ pub struct SentRow {
     pub bytes: Bytes,
 }
 
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SentPage {
+    /// Newest first.
+    pub rows: Vec<SentRow>,
+    /// Whether there are no older ones.
+    pub complete: bool,
+}
+
 /// The retention limits of an archive. `None` means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ArchiveRetention {
@@ -491,16 +499,16 @@ pub trait Archive: Sync {
     /// stanza is deleted with its last row, at once or by [`Maintenance::sweep`](crate::Maintenance::sweep).
     async fn archive_forget_paid(&self, from: AccountId, limit: u32) -> Result<DebtCleanup, Error>;
 
-    /// Reads up to `limit` messages that the account sent since `not_before` and below the position `before`, newest first. Their
-    /// total size is at most `bytes_max`, except that the first is always returned.
+    /// Reads up to `limit` messages that the account sent below the position `before`, at most `last_seconds` before its newest
+    /// archived message. Their total size is at most `bytes_max`, except that the first is always returned.
     async fn archive_recent_sent(
         &self,
         owner: AccountId,
         before: Position,
         limit: u32,
         bytes_max: u64,
-        not_before: Timestamp,
-    ) -> Result<Vec<SentRow>, Error>;
+        last_seconds: u32,
+    ) -> Result<SentPage, Error>;
 
     /// Resend keys of an account without an archive, newest first, at most `limit`, none before `not_before`.
     async fn archive_resend_keys(

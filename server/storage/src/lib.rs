@@ -82,7 +82,7 @@ pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, ArchivedRow, Commit,
     CommitError, DEBT_SCAN_ROWS_MAX, DebtCleanup, DebtPage, DebtTotal, DebtTotals, Direction,
     MessageKind, NewMessage, OwnerRow, PageRequest, PosRange, Position, ResendKey, Retained,
-    RowFlags, SentRow, Tombstone, Unknown, Watermark,
+    RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
 };
 pub use audit::{Audit, AuditEntry};
 pub use backup_file::BackupFile;

@@ -178,8 +178,7 @@ impl Router {
             // `read` runs. If only messages in transit between two members can be duplicates, about `max_in_flight` are read.
             while check == DuplicateCheck::Unknown {
                 let read = Box::pin(doubts.load(from, to, owner, max_in_flight));
-                if !self.writer.settled().await || self.history_reads.received(read).await.is_err()
-                {
+                if !self.writer.settled().await || read.await.is_err() {
                     return;
                 }
                 check = run_check();

@@ -31,7 +31,6 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::filters::refusal;
-use super::history_reads::HistoryReads;
 use super::{Router, Step, StepOutcome, answer, load_and_reroute};
 
 impl Router {
@@ -110,20 +109,18 @@ impl Router {
             DuplicateCheck::Unknown => {
                 // The recipient's earlier messages from this sender must be loaded first.
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
-                let reads = self.history_reads.clone();
                 let (sender, to) = (message.from, message.to);
                 // If only messages in transit between two members can be duplicates, `load` needs no more than this many.
                 let max_in_flight = self.config.borrow().limits.stanzas_in_progress_max();
                 load_and_reroute(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
                     let (sender, to) = (sender.clone(), to.clone());
-                    let reads = reads.clone();
                     async move {
                         wait_for_commits(&writer).await?;
                         let read = resends
                             .federation
                             .load(&sender, &to, account, max_in_flight);
-                        reads.received(read).await
+                        read.await
                     }
                 })
             }
@@ -142,7 +139,6 @@ impl Router {
         decision: BoxFuture<'static, Result<(), StanzaError>>,
     ) -> BoxFuture<'static, StepOutcome> {
         let (resends, writer) = (self.resends.clone(), self.writer.clone());
-        let reads = self.history_reads.clone();
         let (from, stanza) = (from.clone(), stanza.clone());
         Box::pin(async move {
             let Err(mut error) = decision.await else {
@@ -151,7 +147,7 @@ impl Router {
             from.resends.lock().forget_if_over(Instant::now());
             let is_suspect = from.resends.lock().suspects(&stanza).is_some();
             if is_suspect && stanza.kind() == Kind::Message {
-                if Box::pin(is_stored(&resends, &reads, &writer, &from, &stanza)).await {
+                if Box::pin(is_stored(&resends, &writer, &from, &stanza)).await {
                     return StepOutcome::Done;
                 }
                 // The original may still exist where `is_stored` does not look: in a room's archive, or at the recipient's home.
@@ -173,11 +169,9 @@ impl Router {
         suspicion: Suspicion,
     ) -> Step {
         let (resends, writer, session) = (self.resends.clone(), self.writer.clone(), from.clone());
-        let reads = self.history_reads.clone();
         load_and_reroute(from, stanza, move || {
             let (resends, writer, session) = (resends.clone(), writer.clone(), session.clone());
             let suspicion = suspicion.clone();
-            let reads = reads.clone();
             async move {
                 let Some(account) = session.account else {
                     *session.resends.lock() = Watch::No;
@@ -185,7 +179,7 @@ impl Router {
                 };
                 wait_for_commits(&writer).await?;
                 // `reads` limits how many such loads run at once.
-                let window = reads.sent(resends.load(account, suspicion)).await?;
+                let window = resends.load(account, suspicion).await?;
                 *session.resends.lock() = window;
                 Ok(())
             }
@@ -197,7 +191,6 @@ impl Router {
 /// returns false if that fails.
 async fn is_stored(
     resends: &Resends,
-    reads: &HistoryReads,
     writer: &Writer,
     from: &SessionHandle,
     stanza: &Stanza,
@@ -208,7 +201,7 @@ async fn is_stored(
     };
     if let Some((account, suspicion)) = from.account.zip(not_loaded)
         && writer.settled().await
-        && let Ok(window) = reads.sent(resends.load(account, suspicion)).await
+        && let Ok(window) = resends.load(account, suspicion).await
     {
         *from.resends.lock() = window;
     }

@@ -50,7 +50,9 @@ const RESEND_MAX_AGE: Duration = Duration::from_secs(7_200);
 /// How long after a session's start its messages are checked for duplicates.
 const CHECK_PERIOD: Duration = Duration::from_secs(300);
 /// Longer than one attempt to read from the database.
-const ATTEMPT_TIME: Duration = Duration::from_secs(30);
+const ATTEMPT_TIME: Duration = Duration::from_secs(90);
+/// Several pages may each wait long for a connection. The attempt must still end before the period of checking does.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// If a session is older than this, the messages of its predecessors are not compared.
 const LINEAGE_MAX_AGE: Duration = Duration::from_secs(900);
 /// The most accounts that are tracked. Beyond this, duplicates are expected from all accounts.
@@ -355,12 +357,17 @@ impl Resends {
         account: AccountId,
         mut suspicion: Suspicion,
     ) -> Result<Watch, eider_storage::Error> {
-        let mut sent = self.read_archived(account, &suspicion).await?;
         // `Timestamp(0)` sets no limit on the keys' age. None is needed, because there are few keys and old ones are deleted.
-        let keys = self
-            .storage
-            .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0))
-            .await?;
+        let keys =
+            self.storage
+                .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0));
+        let reading = futures_util::future::try_join(self.read_archived(account, &suspicion), keys);
+        let timed_out =
+            |_| eider_storage::Error::Unavailable("reading the recent messages timed out".into());
+        let (mut sent, keys) = tokio::time::timeout(READ_TIMEOUT, reading)
+            .await
+            .map_err(timed_out)??;
+
         let keys = keys.iter();
         sent.extend(keys.filter_map(|key| Sent::key(key, &suspicion.failed)));
         sent.shrink_to_fit();
@@ -376,21 +383,7 @@ impl Resends {
         suspicion: &Suspicion,
     ) -> Result<Vec<Sent>, eider_storage::Error> {
         let mut sent = Vec::new();
-        let newest = PageRequest {
-            direction: Direction::Backward,
-            anchor: None,
-            limit: 1,
-            bytes_max: 0,
-            count_max: 0,
-        };
-        let newest = self
-            .storage
-            .archive_query_available(account, &ArchiveFilter::default(), &newest)
-            .await?;
-        let Some(newest_at) = newest.rows.first().map(|row| row.at) else {
-            return Ok(sent);
-        };
-        let since = newest_at.minus_seconds(RESEND_MAX_AGE.as_secs());
+        let last_seconds = RESEND_MAX_AGE.as_secs() as u32;
         let failed = &suspicion.failed;
         let mut remaining = suspicion.latest_messages_max.unwrap_or(usize::MAX);
         let page_size = remaining.min(PAGE_MESSAGES as usize) as u32;
@@ -398,12 +391,14 @@ impl Resends {
         while scanned < REMEMBERED_MESSAGES && remaining > 0 {
             let page = self
                 .storage
-                .archive_recent_sent(account, before, page_size, PAGE_BYTES, since)
+                .archive_recent_sent(account, before, page_size, PAGE_BYTES, last_seconds)
                 .await?;
-            let Some(oldest) = page.last() else { break };
+            let Some(oldest) = page.rows.last() else {
+                break;
+            };
             before = oldest.pos;
-            scanned += page.len();
-            sent.extend(page.into_iter().filter_map(|row| {
+            scanned += page.rows.len();
+            sent.extend(page.rows.into_iter().filter_map(|row| {
                 let stanza = Stanza::parse_stored(row.bytes).ok()?;
                 let jid = jid_digest(stanza.from()?.as_str());
                 // Only the messages of the newest failed session count towards `latest_messages_max`.
@@ -411,6 +406,9 @@ impl Resends {
                 remaining = remaining.saturating_sub(is_own.into());
                 Sent::stanza(&stanza, row.at, failed)
             }));
+            if page.complete {
+                break;
+            }
         }
         Ok(sent)
     }

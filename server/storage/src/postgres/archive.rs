@@ -24,8 +24,8 @@ use super::{Postgres, archive_query, get, scalar, word_index};
 use crate::{
     AccountId, Archive, ArchiveDatabases, ArchiveFilter, ArchiveMetadata, ArchivePage,
     ArchiveRetention, Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Direction, Error,
-    PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentRow, Timestamp, Unknown,
-    Watermark,
+    PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentPage, SentRow, Timestamp,
+    Unknown, Watermark,
 };
 
 /// The newest position that the owner `$1` was ever assigned. If that row is deleted, `pos_floor` (the newest position that
@@ -254,15 +254,16 @@ impl Archive for Postgres {
         before: Position,
         limit: u32,
         bytes_max: u64,
-        not_before: Timestamp,
-    ) -> Result<Vec<SentRow>, Error> {
-        let mut pooled = self.login.acquire().await?;
-        let (all, direction) = (ArchiveFilter::default(), Direction::Backward);
-        let mut scan = Scan::new(owner, &all, direction, limit.into());
-        // Scan the sent rows, newest first. `low` and `high` are exclusive positions, and `mask` has the flags that a row must
-        // have.
-        scan.low = archive_query::first_at_or_after(&mut pooled, owner, not_before).await? - 1;
-        (scan.high, scan.mask) = (before.0, RowFlags::OUTGOING);
+        last_seconds: u32,
+    ) -> Result<SentPage, Error> {
+        let mut pooled = self.archive.acquire().await?;
+        let all = ArchiveFilter::default();
+        let direction = Direction::Backward;
+        let mut scan = Scan::new(owner, &all, direction, i64::from(limit) + 1);
+        scan.last_seconds = Some(last_seconds);
+        scan.high = before.0;
+        scan.mask = RowFlags::OUTGOING;
+
         let request = PageRequest {
             direction,
             anchor: None,
@@ -270,7 +271,7 @@ impl Archive for Postgres {
             bytes_max,
             count_max: 0,
         };
-        let page = archive_query::read_page(&mut pooled, &scan, &request).await?;
+        let (page, _) = archive_query::read_page(&mut pooled, &scan, &request, None).await?;
         // A page lists its rows oldest first even if it was read backward, but the caller expects the newest first.
         let sent = page.rows.into_iter().rev().map(|row| SentRow {
             pos: row.pos,
@@ -279,7 +280,10 @@ impl Archive for Postgres {
             peer_resource: row.peer_resource,
             bytes: row.bytes,
         });
-        Ok(sent.collect())
+        Ok(SentPage {
+            rows: sent.collect(),
+            complete: page.complete,
+        })
     }
 
     async fn archive_resend_keys(

@@ -171,6 +171,21 @@ pub(super) async fn page(
     request: &PageRequest,
     steps: &ClockSteps,
 ) -> Result<ArchivePage, Error> {
+    Ok(page_and_test(pooled, owner, filter, request, steps, None)
+        .await?
+        .0)
+}
+
+/// Like [`page`], and also evaluates the SQL condition `test` after the last row was read, if possible in the same statement.
+/// In `test`, `$1` is the owner.
+pub(super) async fn page_and_test(
+    pooled: &mut PooledConnection,
+    owner: AccountId,
+    filter: &ArchiveFilter,
+    request: &PageRequest,
+    steps: &ClockSteps,
+    test: Option<&str>,
+) -> Result<(ArchivePage, bool), Error> {
     // The count covers all matches, whereas the page starts at the *anchor*, the position from which the client continues. Each
     // scan asks for one row more than its limit, to show whether there are more.
     let mut count_scan = Scan::new(
@@ -191,17 +206,30 @@ pub(super) async fn page(
     if let Some(text) = &filter.text {
         scan.only = Some(scan.search(pooled, text).await?);
     }
-    let mut page = read_page(pooled, &scan, request).await?;
+    let (mut page, mut holds) = read_page(pooled, &scan, request, test).await?;
     if request.count_max > 0 {
         // A complete first page has all matches, which saves the second query.
         let count = if page.complete && request.anchor.is_none() {
             page.rows.len() as u64
         } else {
-            count(pooled, &count_scan).await?
+            let count = count(pooled, &count_scan).await?;
+            if let Some(test) = test {
+                holds = evaluate(pooled, owner, test).await?;
+            }
+            count
         };
         page.count = (count <= u64::from(request.count_max)).then_some(count);
     }
-    Ok(page)
+    Ok((page, holds))
+}
+
+pub(super) async fn evaluate(
+    pooled: &mut PooledConnection,
+    owner: AccountId,
+    test: &str,
+) -> Result<bool, Error> {
+    let statement = sqlx::query(AssertSqlSafe(format!("SELECT {test}"))).bind(owner.0);
+    get(&pooled.one(statement).await?, 0)
 }
 
 /// Counts the scan's matching rows, up to its limit.
@@ -228,19 +256,25 @@ pub(super) async fn read_page(
     pooled: &mut PooledConnection,
     scan: &Scan<'_>,
     request: &PageRequest,
-) -> Result<ArchivePage, Error> {
+    test: Option<&str>,
+) -> Result<(ArchivePage, bool), Error> {
+    let test = test.unwrap_or("true");
     let order = order(request.direction);
     let bytes_max = i64::try_from(request.bytes_max).unwrap_or(i64::MAX);
     // The subquery `s` adds the stanza to each of the scan's rows. `OFFSET 0` keeps the planner from merging it into `w`, and
     // repeating the lookup for each use. `w` adds the number of scanned rows (`candidates`), and the running size of their
     // stanzas (`total`). Rows beyond `bytes_max` (`$14`) are left out, except the first, so that paging always advances.
     let select = format!(
-        "SELECT {COLUMNS}, candidates FROM (SELECT *, sum({SIZE}) OVER seen AS total, row_number() OVER seen AS number,
+        "SELECT {COLUMNS}, coalesce(candidates, 0), holds FROM (SELECT {test} AS holds) t LEFT JOIN (SELECT *, sum({SIZE}) OVER seen AS total, row_number() OVER seen AS number,
          count(*) OVER () AS candidates FROM (SELECT *, {STANZA} AS stanza FROM scanned ORDER BY pos {order} OFFSET 0) s
-         WINDOW seen AS (ORDER BY pos {order})) w WHERE total <= $14 OR number = 1 ORDER BY pos {order}"
+         WINDOW seen AS (ORDER BY pos {order})) w ON total <= $14 OR number = 1 ORDER BY pos {order}"
     );
-    let rows = pooled.all(scan.statement(&select).bind(bytes_max)).await?;
+    let mut rows = pooled.all(scan.statement(&select).bind(bytes_max)).await?;
     let candidates: i64 = rows.first().map_or(Ok(0), |row| get(row, 8))?;
+    let holds = rows.first().map_or(Ok(false), |row| get(row, 9))?;
+    // An empty page still has the row that carries `holds`.
+    rows.truncate(candidates as usize);
+
     let complete = candidates <= i64::from(request.limit) && candidates == rows.len() as i64;
     let mut rows = rows
         .iter()
@@ -250,12 +284,13 @@ pub(super) async fn read_page(
     if request.direction == Direction::Backward {
         rows.reverse();
     }
-    Ok(ArchivePage {
+    let page = ArchivePage {
         rows,
         complete,
         is_cut_short: false,
         count: None,
-    })
+    };
+    Ok((page, holds))
 }
 
 /// Reads the owner's watermark. A commit can also advance it through the `flags` of a new row, which saves a write, so the newest

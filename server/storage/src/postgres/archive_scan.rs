@@ -48,6 +48,8 @@ pub(super) struct Scan<'s> {
     /// The search terms that a row must have. Only compact rows can match, because they hold their stanza and its words
     /// themselves.
     pub terms: Option<&'s SearchTerms>,
+    /// Replaces `low` by the position that is so many seconds older than the newest archived row.
+    pub last_seconds: Option<u32>,
 }
 
 impl<'s> Scan<'s> {
@@ -69,6 +71,7 @@ impl<'s> Scan<'s> {
             mask: RowFlags::ARCHIVED,
             only: ids.map(|ids| ids.iter().map(|pos| pos.0).collect()),
             terms: None,
+            last_seconds: None,
         }
     }
 
@@ -88,8 +91,19 @@ impl<'s> Scan<'s> {
             }
         }
         let (peer, resource) = self.filter.with.clone().unzip();
+        let after = self.last_seconds.map_or("$2".to_owned(), |seconds| {
+            let newest = format!(
+                "(SELECT max(at) FROM archive_scan($1, 0, {}, true, 1, {}))",
+                i64::MAX,
+                RowFlags::ARCHIVED
+            );
+            format!(
+                "archive_first_at($1, coalesce({newest} - {seconds} * 1000000::bigint, {})) - 1",
+                i64::MAX
+            )
+        });
         let sql = format!(
-            "WITH scanned AS (SELECT * FROM archive_scan($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)
+            "WITH scanned AS (SELECT * FROM archive_scan($1, {after}, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)
              ORDER BY pos {} LIMIT $5) {select}",
             order(self.direction)
         );

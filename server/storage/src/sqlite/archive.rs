@@ -20,7 +20,7 @@ use crate::packing::stanza_of;
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, Commit,
     CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position, ResendKey,
-    Retained, SentRow, Timestamp, Unknown, Watermark,
+    Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
 };
 
 /// The number of accounts scanned in one step of deleting acknowledged rows.
@@ -216,11 +216,15 @@ impl Archive for Sqlite {
         before: Position,
         limit: u32,
         bytes_max: u64,
-        not_before: Timestamp,
-    ) -> Result<Vec<SentRow>, Error> {
+        last_seconds: u32,
+    ) -> Result<SentPage, Error> {
         let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
         self.read(move |connection| {
-            let first = first_at_or_after(connection, owner, not_before)?;
+            let sql = "SELECT at FROM archive WHERE owner = ?1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1";
+            let Some(newest) = all(connection, sql, [owner.0], |row| row.get(0))?.pop() else {
+                return Ok(SentPage { rows: Vec::new(), complete: true });
+            };
+            let first = first_at_or_after(connection, owner, Timestamp(newest).minus_seconds(last_seconds.into()))?;
             let rows = all(
                 connection,
                 // The newest sent rows, while their running total fits into `bytes_max`; the first is always returned.
@@ -246,7 +250,11 @@ impl Archive for Sqlite {
                     Ok(stanza.map(|bytes| SentRow { bytes, ..sent }))
                 },
             )?;
-            rows.into_iter().collect()
+            let rows: Vec<SentRow> = rows.into_iter().collect::<Result<_, _>>()?;
+            let oldest = rows.last().map_or(before, |row| row.pos);
+            let sql = "SELECT 1 FROM archive WHERE owner = ?1 AND pos >= ?2 AND pos < ?3 AND flags & 4 = 4 LIMIT 1";
+            let complete = all(connection, sql, params![owner.0, first, oldest.0], |_| Ok(()))?.is_empty();
+            Ok(SentPage { rows, complete })
         })
         .await
     }

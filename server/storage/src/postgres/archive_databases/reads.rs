@@ -14,6 +14,7 @@ use async_trait::async_trait;
 use tokio::time::Instant;
 
 use super::placement::Placement;
+use crate::clock_steps::{self, ClockSteps};
 use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, archive_query, get};
@@ -33,6 +34,17 @@ pub(in crate::postgres) trait Read: Sync {
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error>;
+
+    /// Reads from the main database, and then evaluates an SQL condition in which `$1` is the owner.
+    async fn run_and_test(
+        &self,
+        main: &mut PooledConnection,
+        owner: AccountId,
+        test: &str,
+    ) -> Result<(Self::Output, bool), Error> {
+        let recent = self.run(main, owner, None).await?;
+        Ok((recent, archive_query::evaluate(main, owner, test).await?))
+    }
 
     /// Whether the archive database must be read too, given the result from the main database.
     fn needs_moved(&self, recent: &Self::Output, placement: &Placement) -> bool;
@@ -160,11 +172,10 @@ impl Postgres {
         // If this member has no archive databases, a snapshot is usually unnecessary. But another member may have one configured
         // already, and may have moved rows. Placements are deleted only with their owner, so if there is none after the read, no
         // row had moved during it. If there is one, read again in a snapshot.
+        const IS_UNPLACED: &str = "NOT EXISTS (SELECT 1 FROM archive_placement WHERE owner = $1)";
         if !self.databases.is_configured() {
-            let recent = read.run(&mut main, owner, None).await?;
-            let placed =
-                sqlx::query("SELECT 1 FROM archive_placement WHERE owner = $1").bind(owner.0);
-            if main.optional(placed).await?.is_none() {
+            let (recent, is_unplaced) = read.run_and_test(&mut main, owner, IS_UNPLACED).await?;
+            if is_unplaced {
                 return Ok((recent, None));
             }
         }
@@ -219,6 +230,37 @@ impl Read for Page<'_> {
         }
         let steps = archive_query::clock_steps_for(pooled, self.filter).await?;
         archive_query::page(pooled, owner, self.filter, self.request, &steps).await
+    }
+
+    async fn run_and_test(
+        &self,
+        main: &mut PooledConnection,
+        owner: AccountId,
+        test: &str,
+    ) -> Result<(ArchivePage, bool), Error> {
+        // The clock has hardly ever been set back, so that is checked with the page instead of before it.
+        if self.filter.start.is_some() || self.filter.end.is_some() {
+            let both = format!(
+                "{test} AND NOT EXISTS (SELECT 1 FROM meta WHERE key = '{}')",
+                clock_steps::KEY
+            );
+            let none = ClockSteps::default();
+            let read = archive_query::page_and_test(
+                main,
+                owner,
+                self.filter,
+                self.request,
+                &none,
+                Some(&both),
+            );
+            if let (page, true) = read.await? {
+                return Ok((page, true));
+            }
+        }
+
+        let steps = archive_query::clock_steps_for(main, self.filter).await?;
+        archive_query::page_and_test(main, owner, self.filter, self.request, &steps, Some(test))
+            .await
     }
 
     /// Moved rows are older, so a forward page needs them if it starts among them. A backward page needs them only if the recent

@@ -477,25 +477,25 @@ pub async fn sent_rows(bench: &mut Bench) {
         .unwrap();
     }
     let sent = s
-        .archive_recent_sent(alice, END, 2, u64::MAX, at_second(0))
+        .archive_recent_sent(alice, END, 2, u64::MAX, 60)
         .await
         .unwrap();
+    assert!(!sent.complete);
+    let sent = sent.rows;
     assert_eq!(sent.iter().map(|row| row.pos.0).collect::<Vec<_>>(), [6, 4]);
     assert_eq!(
         (&sent[0].bytes[..], sent[0].peer.as_str()),
         (&b"<message><body>m6</body></message>"[..], BOB)
     );
-    assert_eq!(
-        s.archive_recent_sent(alice, END, 9, u64::MAX, at_second(3))
-            .await
-            .unwrap()
-            .len(),
-        2
-    );
-    let newest = s.archive_recent_sent(alice, END, 9, 1, at_second(0)).await;
-    assert_eq!(newest.unwrap(), sent[..1]);
-    let next = s.archive_recent_sent(alice, sent[0].pos, 1, u64::MAX, at_second(0));
-    assert_eq!(next.await.unwrap(), sent[1..]);
+    let recent = s
+        .archive_recent_sent(alice, END, 9, u64::MAX, 3)
+        .await
+        .unwrap();
+    assert_eq!((recent.rows.len(), recent.complete), (2, true));
+    let newest = s.archive_recent_sent(alice, END, 9, 1, 60).await.unwrap();
+    assert_eq!((&newest.rows[..], newest.complete), (&sent[..1], false));
+    let next = s.archive_recent_sent(alice, sent[0].pos, 1, u64::MAX, 60);
+    assert_eq!(next.await.unwrap().rows, sent[1..]);
     // A resend key identifies a message from an account without an archive, so that a duplicate can be recognised.
     let key = |n: i64| ResendKey {
         account: alice,

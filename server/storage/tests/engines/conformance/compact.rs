@@ -137,8 +137,8 @@ pub async fn compact_rows_count_with_their_unpacked_size(bench: &mut Bench) {
     let debts = s.archive_debts(bob, start, 9, fits_two).await.unwrap();
     assert_eq!((debts.rows.len(), debts.complete), (2, false));
     assert_eq!(debts.rows[1].bytes, stanza);
-    let sent = s.archive_recent_sent(alice, Position(9), 9, fits_two, at_second(0));
-    let sent = sent.await.unwrap();
+    let sent = s.archive_recent_sent(alice, Position(9), 9, fits_two, 60);
+    let sent = sent.await.unwrap().rows;
     assert_eq!((sent.len(), &sent[1].bytes), (2, &stanza));
     store_tombstone(s, alice, 3).await;
     let (all, mut request) = (ArchiveFilter::default(), forward(None, 9));

@@ -99,9 +99,10 @@ async fn snapshot(s: &Arc<dyn Storage>, alice: AccountId) -> AccountSnapshot {
         watermark: s.archive_watermark(alice).await.unwrap(),
         last: s.archive_last_position(alice).await.unwrap(),
         sent: s
-            .archive_recent_sent(alice, Position(i64::MAX), 99, u64::MAX, Timestamp(0))
+            .archive_recent_sent(alice, Position(i64::MAX), 99, u64::MAX, u32::MAX)
             .await
-            .unwrap(),
+            .unwrap()
+            .rows,
         resends: s
             .archive_resend_keys(alice, 99, Timestamp(0))
             .await
@@ -467,8 +468,8 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
     coverage.check("archive_exists", exist == [false, false]);
     let metadata = s.archive_metadata(eve).await.unwrap();
     coverage.check("archive_metadata", metadata == Default::default());
-    let sent = s.archive_recent_sent(eve, Position(i64::MAX), 9, u64::MAX, Timestamp(0));
-    coverage.check("archive_recent_sent", sent.await.unwrap().is_empty());
+    let sent = s.archive_recent_sent(eve, Position(i64::MAX), 9, u64::MAX, u32::MAX);
+    coverage.check("archive_recent_sent", sent.await.unwrap().rows.is_empty());
     let keys = s.archive_resend_keys(eve, 9, Timestamp(0)).await.unwrap();
     coverage.check("archive_resend_keys", keys.is_empty());
 }
