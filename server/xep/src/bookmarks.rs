@@ -4,10 +4,11 @@
 //! are updated before a change is acknowledged, so they are read, and send notifications, like any other data. A bookmark that is
 //! only in a copy was stored by an older version, and is merged into the list at the account's next bookmark request.
 
+mod additions;
 mod by_server;
 mod stores;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
 use aws_lc_rs::digest;
@@ -53,6 +54,8 @@ pub struct Bookmarks {
     push: Arc<Push>,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
+    /// The accounts for which an update of the legacy copies is scheduled.
+    outdated: Mutex<HashSet<AccountId>>,
 }
 
 /// An account's bookmarks, merged and locked for one request.
@@ -72,6 +75,7 @@ impl Bookmarks {
             pep,
             push,
             locks: Mutex::default(),
+            outdated: Mutex::default(),
         }
     }
 
@@ -116,7 +120,11 @@ impl Bookmarks {
     ///
     /// # Errors
     /// PEP refuses the request, or the database fails.
-    pub async fn pubsub(&self, request: &Request) -> Answer {
+    pub async fn pubsub(self: &Arc<Self>, request: &Request) -> Answer {
+        if let Some(answer) = self.add_to_long_list(request).await? {
+            return Ok(answer);
+        }
+
         let node = request
             .payload
             .children()

@@ -14,14 +14,12 @@ use std::sync::Arc;
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use eider_base::tasks;
 use eider_config::{ConfigWatch, Feature};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::federation::RemoteDomains;
-use eider_core::peers::messages;
+use eider_core::peers::Peers;
 use eider_core::presence::PresenceWatcher;
 use eider_core::roster::Rosters;
-use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::Component;
 use eider_pubsub::{ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
@@ -33,7 +31,6 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::Form;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::avatar::Avatars;
 use crate::bookmarks::Bookmarks;
@@ -159,6 +156,10 @@ impl Pep {
     /// The pubsub engine, which the hosts' pubsub services use too.
     pub fn engine(&self) -> &Engine {
         &self.parts.engine
+    }
+
+    pub(crate) fn peers(&self) -> &Peers {
+        &self.parts.sessions.peers
     }
 
     /// The context in which the pubsub engine runs a request of `from` to the account `service`. `set` is true for an IQ set.
