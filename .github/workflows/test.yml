@@ -1,22 +1,50 @@
+# Runs each suite of tests/run as a job of its own. A scheduled or manual run has the long forms.
 name: Test
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * 0"
+  workflow_dispatch:
   workflow_call:
 
 permissions:
   contents: read
 
+env:
+  IS_LONG: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+
 jobs:
-  test:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          persist-credentials: false
+      - if: env.IS_LONG == 'true'
+        run: echo EIDER_TESTS_LONG=1 >>"$GITHUB_ENV"
+      - id: list
+        run: |
+          jobs=$(.github/list-jobs)
+          echo "jobs=$jobs" >>"$GITHUB_OUTPUT"
+
+  test:
+    name: ${{ matrix.arguments }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        arguments: ${{ fromJSON(needs.list.outputs.jobs) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
     # The suites need Debian's packages, and root for namespaces and mounts. Their overlay mounts need volumes beneath them.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
+      options: --privileged --init --ulimit nofile=65536 --sysctl net.ipv6.conf.all.disable_ipv6=0
       volumes:
         - /tmp
         - /cache
@@ -25,6 +53,11 @@ jobs:
         - /usr/share/dotnet:/unused/dotnet
     env:
       EIDER_TESTS_CACHE: /cache
+      # The build settings of .ci/run, which gives the reasons.
+      AWS_LC_SYS_NO_JITTER_ENTROPY: "1"
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "false"
+      RUST_BACKTRACE: "0"
     steps:
       # The build and the tools take 13 GiB before any package is installed, and GitHub promises only 14 GB.
       - name: Delete the runner's unused toolchains
@@ -43,9 +76,17 @@ jobs:
         with:
           path: |
             /usr/local/cargo/registry
-            /cache/target/debug/.fingerprint
-            /cache/target/debug/build
-            /cache/target/debug/deps/lib*
+            target/debug/.fingerprint
+            target/debug/build
+            target/debug/deps/lib*
           key: dependencies-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.github/workflows/test.yml') }}
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - if: env.IS_LONG == 'true'
+        run: echo EIDER_TESTS_LONG=1 >>"$GITHUB_ENV"
+      - run: tests/run packages
+      - run: echo "$ARGUMENTS" | xargs tests/run
+        env:
+          ARGUMENTS: ${{ matrix.arguments }}
+      # Only a whole run of tests/run includes the doctests.
+      - if: matrix.arguments == 'lint'
+        run: cargo test --workspace --locked --doc
