@@ -1,13 +1,12 @@
 //! XEP-0352: Client State Indication. Holds back stanzas that an inactive client does not need immediately. It does no I/O.
 
-use eider_core::push::{is_retraction, visible};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Origin};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::hints::is_only_chat_state;
 use eider_xmpp::payload::muc::sub;
+use eider_xmpp::payload::visible::{is_only_chat_state, is_retraction, visible};
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
 /// The most stanzas that are held back. One more wakes the client's connection.

@@ -29,7 +29,6 @@ mod silent;
 mod summary;
 mod tallies;
 mod unread;
-pub mod visible;
 
 use std::sync::{Arc, OnceLock};
 
@@ -42,6 +41,7 @@ use eider_base::{fault, tasks};
 use eider_config::{ConfigWatch, Feature};
 use eider_storage::{AccountId, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
+pub use eider_xmpp::payload::visible::{self, has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
 pub use mentions::{MENTIONS_MAX, Mentions, is_unspaced};
 use parking_lot::Mutex;
@@ -56,7 +56,6 @@ use summary::{Archived, Summary};
 use tallies::Tallies;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-pub use visible::{has_custom_payload, is_retraction, visible};
 
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::conversations::{Conversations, StateWriter, is_message};

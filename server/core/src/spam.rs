@@ -26,13 +26,13 @@ use eider_storage::{
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::visible::visible;
 use eider_xmpp::stanza::{MessageType, Stanza};
 use quick_cache::sync::Cache;
 
 use self::addressees::Addressee;
 use self::decisions::Decisions;
 use crate::account::cache::CachedAccount;
-use crate::push::visible;
 
 /// The part of a conversation that is searched for a message from the other side.
 const RECENT_MESSAGES: PageRequest = PageRequest {

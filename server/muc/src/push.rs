@@ -12,12 +12,11 @@ use std::time::Duration;
 
 use eider_config::{Config, Feature};
 use eider_core::account::cache::CachedAccount;
-use eider_core::push::{
-    Mentions, Push, RoomPushContext, Wake, has_custom_payload, is_retraction, visible,
-};
+use eider_core::push::{Mentions, Push, RoomPushContext, Wake};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::visible::{has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};

@@ -43,3 +43,4 @@ pub mod time;
 pub mod upload;
 pub mod vcard;
 pub mod version;
+pub mod visible;

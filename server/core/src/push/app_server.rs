@@ -9,13 +9,13 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::visible::Visible;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use super::devices::Device;
 use super::summary::Summary;
-use super::visible::Visible;
 use super::{Push, notification};
 
 /// How long an app server may take to answer, including the time to connect to it.

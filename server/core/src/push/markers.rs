@@ -22,6 +22,7 @@ use eider_base::slots::Slots;
 use eider_base::tasks;
 use eider_storage::{PushDue, Timestamp};
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::visible::Visible;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
 use tokio::time::sleep;
@@ -31,7 +32,6 @@ use super::Push;
 use super::queue::{Key, PendingEvent};
 use super::select::Wake;
 use super::summary::{Silent, Summary};
-use super::visible::Visible;
 use crate::peers::FeatureLevel;
 
 /// The time between two flushes, and between attempts to read.

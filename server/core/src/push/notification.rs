@@ -12,10 +12,10 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::push::{Enable, Encryption};
+use eider_xmpp::payload::visible::Visible;
 use serde::Serialize;
 
 use super::summary::Summary;
-use super::visible::Visible;
 
 /// Stands in for the text. App servers treat a notification without a body as unimportant, and phones may then delay it.
 const PLACEHOLDER: &str = "New message";

@@ -25,13 +25,13 @@ use std::time::Duration;
 use eider_base::metrics::Metrics;
 use eider_storage::{AccountId, PushDue, Timestamp};
 use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::visible::Visible;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::markers;
 use super::summary::Summary;
 use super::tallies::COMMITTED_WITHIN;
-use super::visible::Visible;
 
 /// The most devices that wait on one member.
 const DEVICES_MAX: usize = 100_000;

@@ -12,12 +12,12 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
+use eider_xmpp::payload::visible::{Visible, has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use super::devices::{Device, Devices};
 use super::mentions::{Mentions, Verdict};
 use super::summary::{MessageDetails, Silent, Summary, proposal_of, text_of};
-use super::visible::{Visible, has_custom_payload, is_retraction, visible};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::PrivacyList;
 use crate::sessions::{SessionHandle, Sessions};

@@ -17,6 +17,7 @@ use std::time::Duration;
 use eider_base::{clock, random};
 use eider_storage::Timestamp;
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::visible::Visible;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -25,7 +26,6 @@ use super::app_server::Outcome;
 use super::devices::Device;
 use super::queue::{Events, Key, PendingEvent};
 use super::summary::Summary;
-use super::visible::Visible;
 use crate::account::cache::CachedAccount;
 use crate::sessions::SessionHandle;
 

@@ -4,10 +4,9 @@ use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
+use eider_xmpp::payload::visible::{Visible, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
-
-use super::visible::{Visible, is_retraction};
 
 /// The most characters of a message that a notification contains.
 const TEXT_MAX: usize = 255;

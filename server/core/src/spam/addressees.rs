@@ -9,7 +9,8 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::entrants::entrants;
-use eider_xmpp::stanza::{Child, Kind, MessageType, PresenceType, Stanza};
+use eider_xmpp::payload::visible::is_blank;
+use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
 use smallvec::SmallVec;
 
 use crate::destination::Destination;
@@ -98,7 +99,7 @@ pub fn addressees(
                 } else {
                     to.bare().to_jid()
                 };
-                add(jid, !stanza.children().all(|child| is_silent(&child)));
+                add(jid, !is_blank(stanza));
             } else if is_forwarded && !is_room {
                 // A remote address may be a person's, whose client shows the invitation.
                 add(to.clone(), false);
@@ -131,14 +132,6 @@ pub fn addressees(
 fn is_in_room(from: &SessionHandle, to: &Jid) -> bool {
     let is_own_nick = |own: &Jid| own.bare_str() == to.bare_str() && !own.is_bare() && own != to;
     !to.is_bare() && from.has_directed(to.bare_str()) && from.directed().iter().any(is_own_nick)
-}
-
-/// Whether a message with only such elements shows nothing.
-fn is_silent(child: &Child<'_>) -> bool {
-    matches!(
-        child.ns.as_ref(),
-        ns::CHAT_STATES | ns::STANZA_ID | ns::HINTS
-    ) || child.is("thread", ns::CLIENT)
 }
 
 /// The bare JIDs that a stanza asks a room to write to. These are the people whom it adds to the room (`entrants`), for example

@@ -2,7 +2,8 @@
 
 use crate::ns;
 use crate::payload::carbons;
-use crate::stanza::{Child, Kind, MessageType, Stanza};
+pub use crate::payload::visible::{is_only_chat_state, is_only_marker};
+use crate::stanza::{MessageType, Stanza};
 
 /// Whether the sender asks that the message is not stored at all (XEP-0334 §4.2).
 pub fn no_store(stanza: &Stanza) -> bool {
@@ -48,28 +49,7 @@ pub fn has_marker(stanza: &Stanza) -> bool {
         .any(|child| is_marker(child.ns.as_ref(), child.name))
 }
 
-/// Whether a stanza is a receipt or a chat marker without any other content.
-pub fn is_only_marker(stanza: &Stanza) -> bool {
-    let belongs_to_marker =
-        |child: Child<'_>| is_marker(&child.ns, child.name) || is_incidental(&child);
-    stanza.kind() == Kind::Message && stanza.children().all(belongs_to_marker) && has_marker(stanza)
-}
-
-/// Whether a message is a chat state, such as a typing notification, without any other content.
-pub fn is_only_chat_state(stanza: &Stanza) -> bool {
-    stanza.children().all(|child| is_incidental(&child))
-        && stanza.children().any(|child| child.ns == ns::CHAT_STATES)
-}
-
-/// Whether an element may accompany any message without being its content.
-fn is_incidental(child: &Child<'_>) -> bool {
-    matches!(
-        &*child.ns,
-        ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID | ns::CHAT_STATES
-    ) || child.is("thread", ns::CLIENT)
-}
-
-fn is_marker(namespace: &str, name: &str) -> bool {
+pub(super) fn is_marker(namespace: &str, name: &str) -> bool {
     match namespace {
         ns::RECEIPTS => name == "received",
         ns::MARKERS => matches!(name, "received" | "displayed" | "acknowledged"),
@@ -104,25 +84,4 @@ pub fn is_encrypted(stanza: &Stanza) -> bool {
 /// The body's text, unless the message is end-to-end encrypted.
 pub fn readable_text(stanza: &Stanza) -> Option<String> {
     (!is_encrypted(stanza)).then(|| body_text(stanza)).flatten()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn message(children: &str) -> Stanza {
-        Stanza::parse_stored(format!("<message>{children}</message>").into()).unwrap()
-    }
-
-    #[test]
-    fn a_thread_is_content_only_in_a_foreign_namespace() {
-        let state = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
-        let receipt = "<received xmlns='urn:xmpp:receipts' id='1'/>";
-        let (thread, foreign) = ("<thread>1</thread>", "<thread xmlns='urn:example:forum'/>");
-        assert!(is_only_chat_state(&message(&format!("{state}{thread}"))));
-        assert!(is_only_marker(&message(&format!("{receipt}{thread}"))));
-        assert!(!is_only_chat_state(&message(&format!("{state}{foreign}"))));
-        assert!(!is_only_marker(&message(&format!("{receipt}{foreign}"))));
-        assert!(!is_only_chat_state(&message(thread)));
-    }
 }

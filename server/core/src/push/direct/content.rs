@@ -9,6 +9,7 @@ use eider_base::clock;
 use eider_config::push_services::{PushDetail, PushTexts};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, RoomFound, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::visible::{Visible, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use quick_cache::sync::Cache;
 use serde::Serialize;
@@ -21,7 +22,6 @@ use super::names::NameCache;
 use super::service::Service;
 use crate::push::Push;
 use crate::push::summary::{FIELD_BYTES_MAX, RING_SECONDS, Silent, Summary, text_of};
-use crate::push::visible::{Visible, is_retraction};
 
 /// How long a service keeps a notification for a device that is offline.
 const TTL_SECONDS: i64 = 7 * 86_400;

@@ -1,10 +1,11 @@
-//! Decides whether a stanza is something that a person would see. Push notifications, client state indication and rooms all
-//! use this, so that they agree on what is worth waking a phone for.
+//! Decides what a person would see in a stanza. Push notifications, spam limits, archives, client state indication and the API
+//! all ask here, so that they agree.
 
-use eider_xmpp::ns;
-use eider_xmpp::payload::hints;
-use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
 use serde::{Deserialize, Serialize};
+
+use crate::ns;
+use crate::payload::hints;
+use crate::stanza::{Child, Kind, PresenceType, Stanza};
 
 /// The namespace of XEP-0166.
 const JINGLE: &str = "urn:xmpp:jingle:1";
@@ -69,6 +70,33 @@ pub fn has_custom_payload(stanza: &Stanza) -> bool {
         && stanza.children().any(is_custom)
 }
 
+/// Whether a message has nothing but a chat state and metadata, if even those.
+pub fn is_blank(stanza: &Stanza) -> bool {
+    stanza.children().all(|child| is_incidental(&child))
+}
+
+/// Whether a stanza is a receipt or a chat marker without any other content.
+pub fn is_only_marker(stanza: &Stanza) -> bool {
+    let belongs_to_marker =
+        |child: Child<'_>| hints::is_marker(&child.ns, child.name) || is_incidental(&child);
+    stanza.kind() == Kind::Message
+        && stanza.children().all(belongs_to_marker)
+        && hints::has_marker(stanza)
+}
+
+/// Whether a message is a chat state, such as a typing notification, without any other content.
+pub fn is_only_chat_state(stanza: &Stanza) -> bool {
+    is_blank(stanza) && stanza.children().any(|child| child.ns == ns::CHAT_STATES)
+}
+
+/// Whether an element may accompany any message without being its content.
+fn is_incidental(child: &Child<'_>) -> bool {
+    matches!(
+        &*child.ns,
+        ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID | ns::CHAT_STATES
+    ) || child.is("thread", ns::CLIENT)
+}
+
 fn part(child: &Child<'_>) -> Option<Visible> {
     let has = |name| child.element().has(name, &child.ns);
     match (child.ns.as_ref(), child.name) {
@@ -85,5 +113,26 @@ fn part(child: &Child<'_>) -> Option<Visible> {
         (ns::CONFERENCE, "x") => Some(Visible::Invitation),
         (ns::MUC_USER, "x") if has("invite") => Some(Visible::Invitation),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(children: &str) -> Stanza {
+        Stanza::parse_stored(format!("<message>{children}</message>").into()).unwrap()
+    }
+
+    #[test]
+    fn a_thread_is_content_only_in_a_foreign_namespace() {
+        let state = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
+        let receipt = "<received xmlns='urn:xmpp:receipts' id='1'/>";
+        let (thread, foreign) = ("<thread>1</thread>", "<thread xmlns='urn:example:forum'/>");
+        assert!(is_only_chat_state(&message(&format!("{state}{thread}"))));
+        assert!(is_only_marker(&message(&format!("{receipt}{thread}"))));
+        assert!(!is_only_chat_state(&message(&format!("{state}{foreign}"))));
+        assert!(!is_only_marker(&message(&format!("{receipt}{foreign}"))));
+        assert!(!is_only_chat_state(&message(thread)));
     }
 }
