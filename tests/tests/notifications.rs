@@ -66,6 +66,13 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
         token: server.token("app --scope messages:write").await?,
     };
 
+    // Anna is offline, which is no error for typing or for a step of a streamed answer.
+    let typing = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
+    let typing = json!({ "from": "bert@localhost", "to": ANNA, "xml": typing });
+    backend.call("message-send", typing).await?;
+    let step = json!({ "replace": "1", "xml": "<no-store xmlns='urn:xmpp:hints'/>" });
+    backend.send("bert", "10", step).await?;
+
     // The app is connected, but has sent no presence. The service does not answer until the server has crashed.
     let mut phone = Client::log_in(Transport::Direct, &server, ("anna", PASSWORD), "phone").await?;
     phone.ask("set", "e", REGISTER).await?;

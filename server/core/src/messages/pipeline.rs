@@ -27,7 +27,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::amp::can_expire;
 use eider_xmpp::payload::carbons::Copies;
-use eider_xmpp::payload::{hints, offline};
+use eider_xmpp::payload::{hints, offline, visible};
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -506,6 +506,12 @@ fn refuse_or_wake(
     recipient: Option<&CachedAccount>,
     stanza: Stanza,
 ) -> Next {
+    // A backend, which writes from a local bare JID, cannot know who is online. Its typing is accepted, and goes to nobody.
+    let is_from_backend = out.from.is_bare() && out.config.host(out.from.domain()).is_some();
+    if is_from_backend && visible::is_transient(&stanza) {
+        return Next::Deliver(Message::new(stanza, out.from.clone(), out.to.clone()));
+    }
+
     let is_from_room = out.to.is_bare() && stanza.message_type() == MessageType::Groupchat;
     let recipient = with_push(host, recipient)
         .filter(|account| is_from_room && Wake::is_room_named(account, out.from));

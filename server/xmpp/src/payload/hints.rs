@@ -31,12 +31,12 @@ fn is_invitation(stanza: &Stanza) -> bool {
 }
 
 /// Whether a message of any type has a `<store/>` hint or conversation content, such as a body or a receipt, and no hint that
-/// forbids archiving. Rooms use this for their archives (XEP-0313 §5.1.2).
+/// forbids archiving. Rooms use this for their archives (XEP-0313 §5.1.2). A mere chat state is never kept.
 pub fn is_kept(stanza: &Stanza) -> bool {
     if forbids_archiving(stanza) {
         return false;
     }
-    stanza.has("store", ns::HINTS)
+    (stanza.has("store", ns::HINTS) && !is_only_chat_state(stanza))
         || stanza
             .children()
             .any(|child| conversational(child.ns.as_ref(), child.name))

@@ -89,6 +89,17 @@ pub fn is_only_chat_state(stanza: &Stanza) -> bool {
     is_blank(stanza) && stanza.children().any(|child| child.ns == ns::CHAT_STATES)
 }
 
+/// Whether a message is a correction (XEP-0308).
+pub fn is_edit(stanza: &Stanza) -> bool {
+    stanza.has("replace", ns::CORRECTION)
+}
+
+/// Whether a message matters only to somebody who is watching the chat: a chat state, or a correction that is not to be stored,
+/// such as a step of a streamed answer.
+pub fn is_transient(stanza: &Stanza) -> bool {
+    is_only_chat_state(stanza) || (is_edit(stanza) && hints::no_store(stanza))
+}
+
 /// Whether an element may accompany any message without being its content.
 fn is_incidental(child: &Child<'_>) -> bool {
     matches!(
@@ -134,5 +145,14 @@ mod tests {
         assert!(!is_only_chat_state(&message(&format!("{state}{foreign}"))));
         assert!(!is_only_marker(&message(&format!("{receipt}{foreign}"))));
         assert!(!is_only_chat_state(&message(thread)));
+    }
+
+    #[test]
+    fn a_chat_state_is_not_archived_even_on_request() {
+        let typing = "<composing xmlns='http://jabber.org/protocol/chatstates'/><store xmlns='urn:xmpp:hints'/>";
+        assert!(!hints::is_kept(&message(typing)));
+        assert!(hints::is_kept(&message(&format!(
+            "{typing}<offer xmlns='urn:example:shop'/>"
+        ))));
     }
 }

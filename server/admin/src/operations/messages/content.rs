@@ -2,6 +2,8 @@
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
+use eider_xmpp::payload::visible::is_only_chat_state;
+use eider_xmpp::stanza::Stanza;
 
 use super::MessageSend;
 use crate::acting;
@@ -86,7 +88,10 @@ impl MessageSend {
             .iter()
             .any(|child| child.is("body", ns::CLIENT) || child.ns() == ns::HINTS)
         {
-            content.push(Element::new("store", ns::HINTS));
+            let message = Element::new("message", ns::CLIENT).with_children(content.clone());
+            if !is_only_chat_state(&Stanza::from_element(&message)) {
+                content.push(Element::new("store", ns::HINTS));
+            }
         }
         Ok(content)
     }
