@@ -28,13 +28,13 @@ use eider_core::peers::messages::Doubt;
 use eider_core::peers::{Encode as _, handled, messages};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::federation::{InboundRoute, InboundStreamEvent, Outbound};
+use eider_core::spam::remote_strangers::Allowance;
 use eider_xep::received_reports::is_report;
 use eider_xep::request_kind;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::ns;
 use eider_xmpp::payload::{offline, privilege};
-use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 use futures_util::future::{BoxFuture, join_all};
 use smallvec::smallvec;
 
@@ -304,7 +304,7 @@ impl Router {
         }
     }
 
-    /// Applies the rate limits for senders who are not the recipient's contacts. Only stanzas that a user would see count.
+    /// Applies the rate limits for senders who are not the recipient's contacts.
     async fn limit_non_contacts(
         &self,
         config: &Config,
@@ -312,23 +312,12 @@ impl Router {
         to: &Jid,
         stanza: &Stanza,
     ) -> Result<(), StanzaError> {
-        let is_visible = match stanza.kind() {
-            Kind::Message => {
-                let kind = stanza.message_type();
-                // Archive results and pubsub headlines answer the account's own requests, and count only if they have a body.
-                let is_requested = match kind {
-                    MessageType::Headline => true,
-                    _ => to.resource().is_some() && stanza.has("result", ns::MAM),
-                };
-                !matches!(kind, MessageType::Groupchat | MessageType::Error)
-                    && (!is_requested || stanza.has("body", ns::CLIENT))
-            }
-            Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
-            Kind::Iq => false,
+        let Some(allowance) = Allowance::of(stanza) else {
+            return Ok(());
         };
         let is_gateway = config.component(from.domain()).is_some();
         let is_for_account = matches!(Destination::of(config, to), Destination::Account(_));
-        if !is_visible || is_gateway || !is_for_account {
+        if is_gateway || !is_for_account {
             return Ok(());
         }
         let account = to.bare();
@@ -360,7 +349,7 @@ impl Router {
         let (limits, now) = (&config.federation, eider_base::clock::timestamp());
         self.remote_domains
             .strangers()
-            .count(limits, from.domain(), account, now)
+            .count(limits, allowance, from.domain(), account, now)
     }
 
     /// Routes a stanza whose sender has no local session, and waits until it is handled. A `Step::Run` may only load data that

@@ -8,10 +8,59 @@ use eider_config::Federation;
 use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::visible::{is_only_chat_state, is_only_marker, visible};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
 const MINUTE_MICROS: i64 = 60 * 1_000_000;
+/// A client typically sends a receipt, a read marker and three chat states for each message.
+const SIGNALS_PER_MESSAGE: u32 = 5;
+/// Receipts are stored, so a larger one counts as a message.
+const SIGNAL_BYTES_MAX: usize = 2_048;
+
+/// The kinds of stanzas that are counted separately.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Allowance {
+    /// Messages and subscription requests.
+    Messages,
+    /// Chat states, receipts and read markers.
+    Signals,
+}
+
+impl Allowance {
+    /// The allowance that a stanza uses, or `None` if it is not limited.
+    pub fn of(stanza: &Stanza) -> Option<Allowance> {
+        let if_visible = || visible(stanza).map(|_| Allowance::Messages);
+        match stanza.kind() {
+            Kind::Iq => return None,
+            Kind::Presence => return if_visible(),
+            Kind::Message => {}
+        }
+
+        let is_archive_result =
+            stanza.to().is_some_and(|to| !to.is_bare()) && stanza.has("result", ns::MAM);
+        let is_signal = is_only_chat_state(stanza) || is_only_marker(stanza);
+        match stanza.message_type() {
+            MessageType::Groupchat | MessageType::Error => None,
+            // Pubsub headlines and archive results answer the account's own requests.
+            MessageType::Headline => if_visible(),
+            _ if is_archive_result => if_visible(),
+            _ if is_signal && stanza.as_bytes().len() <= SIGNAL_BYTES_MAX => {
+                Some(Allowance::Signals)
+            }
+            _ => Some(Allowance::Messages),
+        }
+    }
+
+    fn limit(self, messages_max: u32) -> u32 {
+        match self {
+            Allowance::Messages => messages_max,
+            Allowance::Signals => messages_max.saturating_mul(SIGNALS_PER_MESSAGE),
+        }
+    }
+}
 
 /// Counts events by key within the current minute.
 #[derive(Debug)]
@@ -46,32 +95,37 @@ impl<K: Hash + Eq> PerMinute<K> {
 /// Counts the stanzas from strangers per minute, for each remote domain and each local account.
 #[derive(Default)]
 pub struct Strangers {
-    domains: Mutex<PerMinute<String>>,
-    accounts: Mutex<PerMinute<BareJid>>,
+    domains: Mutex<PerMinute<(Allowance, String)>>,
+    accounts: Mutex<PerMinute<(Allowance, BareJid)>>,
 }
 
 impl Strangers {
-    /// Counts a message or subscription request that somebody of `domain` sends to an account.
+    /// Counts a stanza that somebody of `domain` sends to an account.
     ///
     /// # Errors
     /// Names the limit that is exceeded. A stanza over its domain's limit does not count for the account.
     pub fn count(
         &self,
         limits: &Federation,
+        allowance: Allowance,
         domain: &str,
         account: BareJid,
         now: Timestamp,
     ) -> Result<(), StanzaError> {
-        let max_count = limits.strangers_per_domain;
+        let max_count = allowance.limit(limits.strangers_per_domain);
         if !self
             .domains
             .lock()
-            .count(domain.to_owned(), 1, max_count, now)
+            .count((allowance, domain.to_owned()), 1, max_count, now)
         {
             return Err(limit_error("federation.strangers_per_domain"));
         }
-        let max_count = limits.strangers_per_account;
-        if self.accounts.lock().count(account, 1, max_count, now) {
+        let max_count = allowance.limit(limits.strangers_per_account);
+        if self
+            .accounts
+            .lock()
+            .count((allowance, account), 1, max_count, now)
+        {
             Ok(())
         } else {
             Err(limit_error("federation.strangers_per_account"))
@@ -100,7 +154,7 @@ mod tests {
         let refuses = |domain: &str, account: &str, seconds: i64| {
             let account = BareJid::parse(account).expect("a JID");
             let now = Timestamp(seconds * 1_000_000);
-            let counted = strangers.count(&limits, domain, account, now);
+            let counted = strangers.count(&limits, Allowance::Messages, domain, account, now);
             counted.err().and_then(|error| error.limit)
         };
         assert_eq!(refuses("x", "anna@here", 0), None);
@@ -112,5 +166,29 @@ mod tests {
         let account = Some("federation.strangers_per_account");
         assert_eq!(refuses("y", "anna@here", 59), account);
         assert_eq!(refuses("x", "anna@here", 60), None);
+    }
+
+    #[test]
+    fn typing_and_receipts_do_not_use_up_the_limit_on_messages() {
+        let strangers = Strangers::default();
+        let limits = Federation {
+            strangers_per_account: 1,
+            ..Federation::default()
+        };
+        let accepts = |children: &str| {
+            let xml = format!("<message type='chat'>{children}</message>");
+            let allowance = Allowance::of(&Stanza::parse_stored(xml.into()).unwrap()).unwrap();
+            let anna = BareJid::parse("anna@here").unwrap();
+            strangers
+                .count(&limits, allowance, "x", anna, Timestamp(0))
+                .is_ok()
+        };
+        let typing = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
+
+        assert!(accepts("<received xmlns='urn:xmpp:receipts' id='1'/>"));
+        assert!((1..SIGNALS_PER_MESSAGE).all(|_| accepts(typing)));
+        assert!(!accepts(typing));
+        assert!(accepts(&format!("{typing}<body>Hello</body>")));
+        assert!(!accepts("<body>Hello</body>"));
     }
 }
