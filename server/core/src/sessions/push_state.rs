@@ -1,7 +1,7 @@
 //! What push notifications need to know about a session: whether its client keeps acknowledging, how long it may hibernate, and
 //! which of its remote rooms are public.
 
-use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 
 use eider_storage::Timestamp;
 use parking_lot::Mutex;
@@ -12,6 +12,7 @@ pub struct PushState {
     resume_seconds: AtomicU32,
     unacknowledged_since: AtomicI64,
     acknowledged_to: AtomicI64,
+    has_unseen_removal: AtomicBool,
     public_rooms: Mutex<Vec<String>>,
 }
 
@@ -55,6 +56,16 @@ impl PushState {
     pub fn set_progress(&self, acknowledged_to: Timestamp, oldest: Option<Timestamp>) {
         let since = oldest.map_or(0, |since| since.0);
         self.unacknowledged_since.store(since, Ordering::Relaxed);
-        (self.acknowledged_to).store(acknowledged_to.0, Ordering::Release);
+        let before = self
+            .acknowledged_to
+            .swap(acknowledged_to.0, Ordering::Release);
+        if before != acknowledged_to.0 {
+            self.has_unseen_removal.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Records a removal from a room, and returns whether it is the first since the client last acknowledged a stanza.
+    pub fn note_removal(&self) -> bool {
+        !self.has_unseen_removal.swap(true, Ordering::Relaxed)
     }
 }
