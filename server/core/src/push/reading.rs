@@ -37,13 +37,13 @@ impl Push {
             }
         }
         // A user who writes in a chat has read it. `is_reply` is true for any message that counts in the conversation list,
-        // unless it is marked as automatic. The badge needs no update if the tally shows that nothing in the chat was unread.
+        // unless it is marked as automatic. No device needs an update if the tally shows that nothing in the chat was unread.
         if let Some(account) = self.cached_with_push(session.bare.as_str())
             && is_reply(message)
         {
             let tally = self.tally(&account);
             if !tally.is_some_and(|tally| tally.lock().is_read(&account, to.bare_str())) {
-                self.note_changed(&account, to);
+                self.note_read(&session.full, &to.bare().to_jid());
             }
         }
     }
