@@ -131,6 +131,7 @@ async function variants() {
   await romeo.send(xml("message", { type: "chat", to: account }, propose, xml("store", "urn:xmpp:hints")));
   const call = await gets(voip, undefined);
   assert.deepEqual([call["apns-push-type"], call.data.call_id], ["voip", "c1"]);
+  assert(Number(call["apns-expiration"]) <= Date.now() / 1000 + 5, "a call is stored for too long");
 }
 
 async function groups() {
@@ -143,7 +144,7 @@ async function groups() {
   await succeed("room", "create", room, "roomname=Trip", "membersonly=1", "whois=anyone", "--owner", author, "--member", account);
   const { shown, data, webpush } = await gets(android, "Einladung");
   assert.deepEqual([shown.title, shown.channelId, shown.sound, data.app], ["Trip", "chats", "ping", "shop"]);
-  assert.equal(webpush.notification.body, "Einladung");
+  assert.deepEqual([webpush.notification.body, webpush.headers.Topic], ["Einladung", data.tag]);
   const desk = await online(author, "desk");
   await desk.send(xml("presence", { to: `${room}/Ghost` }, xml("x", "http://jabber.org/protocol/muc")));
   await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));

@@ -17,6 +17,8 @@ use super::target::Target;
 
 /// Appended to the bundle ID, it forms the topic of PushKit.
 pub(super) const VOIP_SUFFIX: &str = ".voip";
+/// Apple asks that a call expires within a few seconds.
+const VOIP_TTL_SECONDS: i64 = 5;
 const PRODUCTION_URL: &str = "https://api.push.apple.com";
 const SANDBOX_URL: &str = "https://api.sandbox.push.apple.com";
 /// Apple requires a new provider token every 20 to 60 minutes.
@@ -49,7 +51,14 @@ pub(super) fn presentation(
     target: &Target,
     content: &Content,
 ) -> (Vec<(&'static str, String)>, Value) {
-    let expiration = jwt::now() + content.ttl_seconds();
+    let expiration = if content.is_housekeeping() {
+        // APNs stores one notification for an offline device, and that must remain the alert.
+        0
+    } else if target.is_for_calls() {
+        jwt::now() + VOIP_TTL_SECONDS
+    } else {
+        jwt::now() + content.ttl_seconds()
+    };
     let mut headers = vec![("apns-expiration", expiration.to_string())];
     // Priority 10 delivers at once, and 5 lets the device save power. `is_data_only` means that the app shows the notification
     // itself. `mutable-content` lets the app rewrite an alert, and `content-available` wakes it in the background.
@@ -65,6 +74,9 @@ pub(super) fn presentation(
             aps["sound"] = json!(settings.sound.as_deref().unwrap_or("default"));
         }
         ("alert", "10", aps)
+    } else if content.is_badge() {
+        // Apple allows only a few background wake-ups an hour, and a badge needs none.
+        ("alert", "5", json!({}))
     } else {
         // A background notification must not set the badge, so a silent one with a badge is sent as an alert without text.
         let kind = if content.badge.is_some() {

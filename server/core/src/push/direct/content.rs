@@ -97,12 +97,29 @@ impl Content {
         matches!(self.kind, Kind::Edit | Kind::Retraction)
     }
 
+    pub fn is_badge(&self) -> bool {
+        self.kind == Kind::Badge
+    }
+
+    /// Whether it only updates the badge or removes a notification.
+    pub fn is_housekeeping(&self) -> bool {
+        matches!(self.kind, Kind::Badge | Kind::Read)
+    }
+
     pub fn ttl_seconds(&self) -> i64 {
-        if self.kind == Kind::Call {
-            RING_SECONDS as i64
-        } else {
-            TTL_SECONDS
+        match self.kind {
+            Kind::Call => RING_SECONDS as i64,
+            // FCM discards all of an offline device's messages once it has 100.
+            Kind::Badge => 0,
+            _ => TTL_SECONDS,
         }
+    }
+
+    /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit or a request to connect has none,
+    /// because the message that it would replace must still alert the user.
+    pub fn topic(&self) -> Option<&str> {
+        let replaces = !matches!(self.kind, Kind::Edit | Kind::Sync);
+        replaces.then_some(self.tag.as_str())
     }
 
     /// RFC 8030 §5.3: the urgency for a browser.
@@ -305,5 +322,36 @@ impl Push {
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_config::push_services::PushService;
+    use eider_xmpp::element::Element;
+    use eider_xmpp::payload::push::Enable;
+
+    use super::super::{Target, apns};
+    use super::*;
+
+    #[test]
+    fn a_badge_is_not_stored_and_does_not_wake_the_app() {
+        let request = "<enable xmlns='urn:xmpp:push:0' jid='localhost'><x xmlns='jabber:x:data' type='submit'>\
+            <field var='service'><value>apns</value></field><field var='device_id'><value>00</value></field></x></enable>";
+        let settings = Enable::parse(&Element::parse(request).unwrap()).unwrap();
+        let target = Target::of("localhost", &settings).unwrap();
+        let content = Content {
+            kind: Kind::Badge,
+            tag: String::new(),
+            title: None,
+            body: None,
+            badge: Some(3),
+            details: Map::new(),
+        };
+
+        let (headers, aps) = apns::presentation(&PushService::default(), &target, &content);
+        assert_eq!(aps, json!({ "badge": 3 }));
+        assert!(headers.contains(&("apns-expiration", "0".to_owned())));
+        assert_eq!(content.ttl_seconds(), 0);
     }
 }

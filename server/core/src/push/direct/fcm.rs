@@ -159,6 +159,9 @@ fn message(settings: &PushService, target: &Target, content: &Content) -> Value 
         "apns": { "headers": headers, "payload": { "aps": aps } },
         "webpush": { "headers": { "TTL": ttl, "Urgency": content.urgency() } },
     });
+    if let Some(topic) = content.topic() {
+        message["webpush"]["headers"]["Topic"] = json!(topic);
+    }
     if is_shown {
         let mut notification = content.alert();
         notification["tag"] = json!(content.tag);

@@ -152,7 +152,7 @@ impl WebPush {
             .contact
             .clone()
             .unwrap_or_else(|| format!("https://{host}"));
-        let request = Request::post(target.token.as_str())
+        let mut request = Request::post(target.token.as_str())
             .header(
                 header::AUTHORIZATION,
                 self.authorization(&contact, &target.token),
@@ -161,6 +161,9 @@ impl WebPush {
             .header(header::CONTENT_ENCODING, "aes128gcm")
             .header("ttl", content.ttl_seconds())
             .header("urgency", content.urgency());
+        if let Some(topic) = content.topic() {
+            request = request.header("topic", topic);
+        }
         let response = post(client, request, body).await?;
         let cause = match response.status.as_u16() {
             200..=299 => return Ok(()),
