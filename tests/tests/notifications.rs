@@ -51,6 +51,14 @@ async fn accept(service: &mut Webhook) -> Result<Value> {
     Ok(service.call().await?.answer(200, "")["notification"].take())
 }
 
+/// The badge of an alert. On a busy machine, it follows in a notification of its own.
+async fn badge_of(alert: &Value, service: &mut Webhook) -> Result<Value> {
+    if let Some(badge) = alert.get("badge") {
+        return Ok(badge.clone());
+    }
+    Ok(accept(service).await?["badge"].take())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     let mut service = Webhook::start().await?;
@@ -105,7 +113,8 @@ async fn every_unread_chat_is_announced_as_it_now_reads() -> Result<()> {
     }
     backend.send("emil", "more", json!({})).await?;
     let push = accept(&mut service).await?;
-    ensure!(push["body"] == "more" && push["badge"] == 4, "{push}");
+    ensure!(push["body"] == "more", "{push}");
+    ensure!(badge_of(&push, &mut service).await? == 4, "{push}");
 
     // Muting Emil takes his two unread messages off the badge, and his next message is neither announced nor counted. The phone
     // gets only a silent notification with the new badge.

@@ -69,8 +69,10 @@ use crate::sessions::{SessionHandle, Sessions};
 const LOADING_MAX: usize = 256;
 /// The most declined invitations and read markers that are being recorded in the background.
 const RECORDING_MAX: usize = 64;
-/// The most conversation lists that are read at once.
+/// The most conversation lists that are read at once for alerts, and again for silent notifications.
 const LISTS_MAX: usize = 4;
+/// The most alerts that wait for their badge. Others are sent without it.
+const BADGE_WAITERS_MAX: usize = 16;
 /// The most devices whose badge one member remembers.
 const BADGES_MAX: usize = 200_000;
 
@@ -88,7 +90,9 @@ pub struct Push {
     load_permits: Arc<Semaphore>,
     /// Limits background writes for declined invitations and read chats to `RECORDING_MAX`.
     record_permits: Arc<Semaphore>,
-    list_permits: Semaphore,
+    alert_lists: Semaphore,
+    silent_lists: Semaphore,
+    badge_waiters: Semaphore,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,
     /// Serialise the updates of an account's *omitted rooms*: those that an app has muted by leaving them out of the room list in
@@ -152,7 +156,9 @@ impl Push {
             flush_lock: tokio::sync::Mutex::default(),
             load_permits: Arc::new(Semaphore::new(LOADING_MAX)),
             record_permits: Arc::new(Semaphore::new(RECORDING_MAX)),
-            list_permits: Semaphore::new(LISTS_MAX),
+            alert_lists: Semaphore::new(LISTS_MAX),
+            silent_lists: Semaphore::new(LISTS_MAX),
+            badge_waiters: Semaphore::new(BADGE_WAITERS_MAX),
             states: StateWriter::new(accounts.clone(), sessions.clone()),
             list_locks: Default::default(),
             services: direct::Services::default(),

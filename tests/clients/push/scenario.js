@@ -45,6 +45,13 @@ const gets = (device, body) =>
   until(`${device.service} gets ${body}`, () => sentTo(device).find((one) => one.accepted && one.shown?.body === body));
 const message = (to, id, text, ...more) => xml("message", { type: "chat", to, id }, xml("body", {}, text), ...more);
 
+/** The badge of an alert. On a busy machine it follows in a notification of its own, which a browser does not get. */
+async function checkBadge(device, { badge }, expected) {
+  if (badge !== undefined) return assert.equal(Number(badge), expected);
+  if (device.endpoint) return;
+  await until("the badge follows", () => sentTo(device).some(({ data }) => data?.type === "badge" && Number(data.badge) === expected));
+}
+
 async function pushTest(account) {
   const { output } = await eider("--json", "push", "test", account);
   return output.split("\n").filter(Boolean).map((line) => JSON.parse(line)).filter((one) => one.outcome);
@@ -76,10 +83,10 @@ async function answers(service) {
   await romeo.send(message(account, "m1", 'Good "night" 🌙'));
   const { shown, data } = await gets(working, 'Good "night" 🌙');
   assert.deepEqual([shown.title, data.type, data.chat, data.id], ["Romeo", "message", env.EIDER_ROMEO, "m1"]);
-  assert.equal(Number(data.badge), 1);
+  await checkBadge(working, data, 1);
   await until("each device is tried", () => devices.every((device) => sentTo(device).length));
   await juliet.send(say(account, "🌙".repeat(2000)));
-  assert.equal(Number((await gets(working, "🌙".repeat(255))).data.badge), 2);
+  await checkBadge(working, (await gets(working, "🌙".repeat(255))).data, 2);
   for (const device of delayed) {
     const retry = await gets(device, 'Good "night" 🌙');
     // APNs sends no Retry-After.
@@ -87,6 +94,7 @@ async function answers(service) {
     await gets(device, "🌙".repeat(255));
   }
   assert.deepEqual((await pushTest(account)).map((one) => one.outcome), ["accepted", "accepted", "accepted"]);
+  assert.equal(Number((await gets(working, "Test notification")).data.badge), 2);
   assert.equal(sentTo(dead).length, 1);
 }
 
@@ -110,8 +118,8 @@ async function changes() {
   assert.deepEqual([first, edit, retraction].map((one) => one.data.aps.sound), ["default", undefined, undefined]);
   assert.equal(new Set([first, edit, retraction].map((one) => one["apns-collapse-id"])).size, 1);
   assert.notEqual(first.data.tag, read.data.tag);
-  const { data } = await gets(phone, undefined);
-  assert.deepEqual([data.type, data.tag], ["read", read.data.tag]);
+  const { data } = await until("the chat is cleared", () => sentTo(phone).find((one) => one.accepted && one.data.type === "read"));
+  assert.equal(data.tag, read.data.tag);
   await gets(web, "Message deleted");
   assert(sentTo(web).every((one) => one.shown.body), "a browser got a notification with nothing to show");
 }

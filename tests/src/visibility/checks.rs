@@ -95,7 +95,7 @@ impl Life<'_> {
         let topic = self.reads_everything.then_some(Topic::All);
         self.read(topic.unwrap_or(self.step.topic)).await?;
         // Push notifications and hook events are only checked for leaks here. `check_end` waits for the required ones.
-        self.check_receivers(&mut Vec::new())
+        self.check_receivers(&mut Vec::new(), &mut Vec::new())
     }
 
     /// Reads a topic by every route that takes a request.
@@ -232,8 +232,13 @@ impl Life<'_> {
         Ok(None)
     }
 
-    /// Checks what the push service and the hook have received. Removes those from `waiting` whose sentinel has arrived.
-    fn check_receivers(&mut self, waiting: &mut Vec<Person>) -> Result<()> {
+    /// Checks what the push service and the hook have received. Removes those from `waiting` whose sentinel has arrived
+    /// with its badge. On a busy machine the badge follows separately, and the person is in `badge_due` until then.
+    fn check_receivers(
+        &mut self,
+        waiting: &mut Vec<Person>,
+        badge_due: &mut Vec<Person>,
+    ) -> Result<()> {
         let mut records = self.site.records.lock();
         for event in std::mem::take(&mut records.hook_events) {
             let found = self.allowed_in(&event, FIRST[1], Route::Hook)?;
@@ -248,13 +253,18 @@ impl Life<'_> {
             let found = self.allowed_in(&text, person, Route::Push)?;
             self.received.extend(found);
             if text.contains(SENTINEL) {
+                badge_due.push(person);
+            }
+            if badge_due.contains(&person)
+                && let Some(badge) = push["notification"]["badge"].as_u64()
+            {
+                badge_due.retain(|one| *one != person);
                 waiting.retain(|one| *one != person);
                 // The badge is the number of unread messages. The model gives a range for it, but does not count the sentinel.
-                let badge = push["notification"]["badge"].as_u64();
                 let expected = self.model.badge(person);
                 let sort = "the last badge is wrong on the route Push".to_owned();
                 ensure!(
-                    badge.is_some_and(|badge| badge > 0 && expected.contains(&(badge - 1))),
+                    badge > 0 && expected.contains(&(badge - 1)),
                     Violation::error(
                         sort,
                         &format!("expected one more than {expected:?}: {text}")
@@ -276,15 +286,16 @@ impl Life<'_> {
             required.extend(self.required(person, Route::Push));
         }
         self.read(Topic::AllAndExports).await?;
+        let mut badge_due = Vec::new();
         let wait = Wait::new(PUSH_TIMEOUT);
         while !waiting.is_empty() {
             ensure!(wait.retry().await, "the last push notification is missing");
-            self.check_receivers(&mut waiting)?;
+            self.check_receivers(&mut waiting, &mut badge_due)?;
         }
         let wait = Wait::new(self.timeout);
         while let Some(missing) = required.iter().find(|one| !self.received.contains(one)) {
             ensure!(wait.retry().await, missing.fault(MISSING, "nothing"));
-            self.check_receivers(&mut waiting)?;
+            self.check_receivers(&mut waiting, &mut badge_due)?;
         }
         Ok(())
     }

@@ -137,9 +137,11 @@ impl Events {
         }
     }
 
-    /// Whether a call other than this event is waiting.
-    pub fn has_call_besides(&self, event: &PendingEvent) -> bool {
+    /// Whether a waiting event must not wait for the work on this one. A call interrupts everything else.
+    pub fn interrupts(&self, event: &PendingEvent) -> bool {
+        let can_wait = event.summary.is_badge() || event.summary.clears();
         self.call.as_ref().is_some_and(|call| !call.is(event))
+            || (can_wait && (!self.chats.is_empty() || self.resume.is_some()))
     }
 }
 
@@ -381,6 +383,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::push::summary::Silent;
 
     const KEY: Key = (AccountId(1), 7);
 
@@ -470,13 +473,23 @@ mod tests {
         let summary = Summary {
             text: Some("hello".to_owned()),
             silent: None,
-            ..Summary::silent(
-                crate::push::summary::Silent::Clear,
-                Jid::parse("anna@example.org").unwrap(),
-            )
+            ..Summary::silent(Silent::Clear, Jid::parse("anna@example.org").unwrap())
         };
         let event = PendingEvent::new(Arc::new(summary), KEY.1);
         assert!(event.summary_at(event.since).text.is_some());
         assert!(event.summary_at(event.since + TEXT_LIFETIME).text.is_none());
+    }
+
+    #[test]
+    fn a_message_interrupts_a_badge_but_not_another_message() {
+        let mut badge = event(Visible::Message, 1);
+        Arc::make_mut(&mut badge.summary).silent = Some(Silent::Badge);
+        let mut events = Events::default();
+        events.add(badge.clone(), CHATS_MAX);
+        assert!(!events.interrupts(&badge));
+
+        events.add(event(Visible::Message, 2), CHATS_MAX);
+        assert!(events.interrupts(&badge));
+        assert!(!events.interrupts(&event(Visible::Message, 1)));
     }
 }

@@ -102,11 +102,11 @@ impl Sender {
                 }
                 Step::Failed => next_backoff(&mut backoff),
             };
-            // The pause has two parts, so that a flood of events cannot cause a flood of attempts. Only a call ends the first
-            // part, which lasts up to `MIN_INTERVAL`. Any change of the events ends the rest.
+            // The pause has two parts, so that a flood of events cannot cause a flood of attempts. Only an interruption ends the
+            // first part, which lasts up to `MIN_INTERVAL`. Any change of the events ends the rest.
             let _ = timeout(
                 wait.min(MIN_INTERVAL),
-                other_call(self.events.clone(), &pending),
+                interruption(self.events.clone(), &pending),
             )
             .await;
             let _ = timeout(wait.saturating_sub(MIN_INTERVAL), self.events.changed()).await;
@@ -246,7 +246,7 @@ impl Sender {
     ) -> Option<Duration> {
         let summary = tokio::select! {
             summary = self.push.up_to_date(account, device, pending) => summary,
-            () = other_call(self.events.clone(), pending) => return None,
+            () = interruption(self.events.clone(), pending) => return None,
         };
         let Some(summary) = summary else {
             self.push.queue.lock().settle(self.key, pending);
@@ -273,8 +273,8 @@ impl Sender {
         let (push, owner) = (&self.push, (&self.account, self.key.0));
         let outcome = tokio::select! {
             outcome = push.publish(owner, device, &summary) => outcome,
-            // An incoming call interrupts the wait for the app server's answer. This event is sent again after the call.
-            () = other_call(self.events.clone(), pending) => return None,
+            // This event is sent again after the more urgent one.
+            () = interruption(self.events.clone(), pending) => return None,
         };
         match &outcome {
             Outcome::Failed(_) => return Some(Duration::ZERO),
@@ -289,8 +289,8 @@ impl Sender {
             | Outcome::Gone(_)
             | Outcome::Undeliverable(_) => {}
         }
-        if let (Outcome::Accepted, Some(badge)) = (&outcome, summary.message.badge) {
-            push.badges.insert(self.key, badge);
+        if matches!(outcome, Outcome::Accepted) {
+            push.note_badge_sent(account, device, &summary);
         }
         for event in &covered {
             push.queue.lock().settle(self.key, event);
@@ -299,7 +299,7 @@ impl Sender {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");
         }
         // Keep the minimum interval before the next notification.
-        let _ = timeout(MIN_INTERVAL, other_call(self.events.clone(), pending)).await;
+        let _ = timeout(MIN_INTERVAL, interruption(self.events.clone(), pending)).await;
         None
     }
 }
@@ -310,9 +310,9 @@ fn next_backoff(backoff: &mut Duration) -> Duration {
     std::mem::replace(backoff, next)
 }
 
-/// Completes when a call other than this event is waiting.
-async fn other_call(mut events: watch::Receiver<Events>, pending: &PendingEvent) {
-    let _ = events.wait_for(|all| all.has_call_besides(pending)).await;
+/// Completes when a more urgent event is waiting.
+async fn interruption(mut events: watch::Receiver<Events>, pending: &PendingEvent) {
+    let _ = events.wait_for(|all| all.interrupts(pending)).await;
 }
 
 /// Whether the event's stanza may be among those that the client has not acknowledged.

@@ -24,6 +24,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::visible::Visible;
 use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::Push;
@@ -40,6 +41,8 @@ use crate::peers::FeatureLevel;
 
 /// After this time, a notification is sent without what is still being read from the database.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest that an alert waits for its badge.
+const BADGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Push {
     /// Returns a badge event for a room's message that does not notify this user, but still raises the unread count. `None` if no
@@ -138,20 +141,65 @@ impl Push {
         tally.filter(|_| self.sees_events(account))
     }
 
+    fn cached_total(&self, account: &CachedAccount) -> Option<u32> {
+        self.tally(account)
+            .and_then(|tally| tally.lock().total(account))
+    }
+
     /// The total of an account's conversation list, unless it cannot be read.
     pub(super) async fn badge(&self, account: &Arc<CachedAccount>) -> Option<u32> {
-        let tally = self.tally(account);
-        let known = tally.and_then(|tally| tally.lock().total(account));
-        match known {
-            Some(total) => Some(total),
-            None => Some(conversations::total(&self.read_list(account).await?)),
+        if let Some(total) = self.cached_total(account) {
+            return Some(total);
+        }
+
+        let list = self.read_list(account, &self.silent_lists).await?;
+        Some(conversations::total(&list))
+    }
+
+    /// Like [`Push::badge`], but gives up instead of delaying an alert.
+    async fn badge_for_alert(&self, account: &Arc<CachedAccount>) -> Option<u32> {
+        if let Some(total) = self.cached_total(account) {
+            return Some(total);
+        }
+
+        let _permit = self.badge_waiters.try_acquire().ok()?;
+        let reading = self.read_list(account, &self.alert_lists);
+        let list = timeout(BADGE_TIMEOUT, reading).await.ok()??;
+        Some(conversations::total(&list))
+    }
+
+    /// Records the badge of a notification that the service has accepted, or queues the badge that an alert has left without.
+    pub(super) fn note_badge_sent(
+        self: &Arc<Self>,
+        account: &CachedAccount,
+        device: &Device,
+        sent: &Summary,
+    ) {
+        let key = (account.id, device.id);
+        if let Some(badge) = sent.message.badge {
+            self.badges.insert(key, badge);
+        } else if sent.silent.is_none()
+            && let Some(wake) = self.badge_wake(account, &sent.sender)
+            && wake.devices.contains(&device.id)
+        {
+            // The device may have missed the last badge, which the vendors do not store.
+            self.badges.remove(&key);
+
+            // The total has not changed, so this bypasses `count_event`, which would discard it.
+            let marker = self.marker_key(device.id, &wake.summary);
+            let event = PendingEvent::new(wake.summary, marker);
+            self.add_event(account.bare(), key, event, false);
         }
     }
 
     /// Reads an account's conversation list, and caches its counts in the tally. `None` if it cannot be read completely in time.
-    async fn read_list(&self, account: &Arc<CachedAccount>) -> Option<Vec<Conversation>> {
+    async fn read_list(
+        &self,
+        account: &Arc<CachedAccount>,
+        permits: &Semaphore,
+    ) -> Option<Vec<Conversation>> {
         let reading = async {
-            let _permit = self.list_permits.acquire().await;
+            let _permit = permits.acquire().await;
             let tally = self
                 .sees_events(account)
                 .then(|| self.tallies.of(account.id));
@@ -195,8 +243,13 @@ impl Push {
         let is_update = summary.clears() || (summary.message.is_edit && !is_room_edit);
         let needs_list =
             (is_update && device.direct.is_some()) || (is_alert && pending.may_be_stale);
+        let permits = if is_alert {
+            &self.alert_lists
+        } else {
+            &self.silent_lists
+        };
         let mut badge = None;
-        if needs_list && let Some(list) = self.read_list(account).await {
+        if needs_list && let Some(list) = self.read_list(account, permits).await {
             summary = self
                 .correct_by_list(account, device, summary, &list)
                 .await?;
@@ -209,7 +262,10 @@ impl Push {
             return (!summary.is_badge()).then_some(summary);
         }
         if !needs_list {
-            badge = self.badge(account).await;
+            badge = match summary.silent {
+                None => self.badge_for_alert(account).await,
+                Some(_) => self.badge(account).await,
+            };
         }
         if summary.is_badge() && badge.is_some() && badge == self.badges.get(&key) {
             return None;

@@ -81,6 +81,7 @@ impl Kind {
 /// A notification, with only the details that its service may see.
 pub(super) struct Content {
     kind: Kind,
+    pub is_group: bool,
     /// The same for all notifications of a chat, so that the newest replaces the others.
     pub tag: String,
     title: Option<String>,
@@ -226,6 +227,7 @@ impl Push {
             .map(|(key, value)| (key.clone(), json!(value)));
         let mut content = Content {
             kind,
+            is_group: summary.is_group,
             tag: URL_SAFE_NO_PAD.encode(&tag.as_ref()[..12]),
             title: None,
             body: kind.placeholder(&settings.texts).cloned(),
@@ -342,6 +344,7 @@ mod tests {
         let target = Target::of("localhost", &settings).unwrap();
         let content = Content {
             kind: Kind::Badge,
+            is_group: false,
             tag: String::new(),
             title: None,
             body: None,

@@ -26,6 +26,9 @@ use crate::push::Outcome;
 
 /// The most requests that one member has in flight to a service.
 const REQUESTS_MAX: usize = 256;
+/// The shares of group chats and of housekeeping. They leave room for calls and private messages.
+const GROUP_REQUESTS_MAX: usize = 192;
+const HOUSEKEEPING_REQUESTS_MAX: usize = 32;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The database entry with [`Service::tag_key`]. The first random value that is stored stays, so all members use the same key.
 const TAG_KEY: &str = "push_tag_key";
@@ -46,6 +49,8 @@ pub(super) struct Service {
     protocol: Protocol,
     client: OnceLock<Https>,
     requests: Semaphore,
+    group_requests: Semaphore,
+    housekeeping_requests: Semaphore,
     /// Whether the service has accepted a notification with these settings, which shows that they are right.
     has_worked: AtomicBool,
     is_failing: AtomicBool,
@@ -79,6 +84,8 @@ impl Service {
             protocol: protocol.ok_or_else(invalid_key)?,
             client: OnceLock::new(),
             requests: Semaphore::new(REQUESTS_MAX),
+            group_requests: Semaphore::new(GROUP_REQUESTS_MAX),
+            housekeeping_requests: Semaphore::new(HOUSEKEEPING_REQUESTS_MAX),
             has_worked: AtomicBool::new(false),
             is_failing: AtomicBool::new(false),
         })
@@ -118,6 +125,13 @@ impl Service {
         let _vendor_permit = match &self.protocol {
             Protocol::WebPush(web) => web.vendor_limit(target).acquire_owned().await.ok(),
             _ => None,
+        };
+        let _share = if content.is_housekeeping() {
+            self.housekeeping_requests.acquire().await.ok()
+        } else if content.is_group {
+            self.group_requests.acquire().await.ok()
+        } else {
+            None
         };
         let _permit = self.requests.acquire().await;
         match &self.protocol {

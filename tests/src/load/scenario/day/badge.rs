@@ -106,7 +106,13 @@ impl Product {
         let mut notified = HashSet::new();
         while notified.len() < MEMBERS.len() {
             let push = self.push_service.call().await?.answer(200, "");
-            if push["notification"]["type"] == "message" {
+            // An alert that has left without its badge is followed by one.
+            let is_last = if self.has_badge {
+                push["notification"]["badge"].is_u64()
+            } else {
+                push["notification"]["type"] == "message"
+            };
+            if is_last {
                 let is_right = push["notification"]["badge"].as_u64() == badge;
                 ensure!(is_right, "the badge is not {badge:?}: {push}");
                 notified.insert(push["device_id"].to_string());
