@@ -61,6 +61,8 @@ pub(super) struct PendingEvent {
     pub marker: i64,
     /// Whether its message may have been read or retracted meanwhile. That is then checked before the user is alerted.
     pub may_be_stale: bool,
+    /// For an edit that alerts in place of an unannounced message, the time of that message.
+    pub stands_for: Option<i64>,
 }
 
 /// The events that wait for one device. The fields are in the order in which they are handled.
@@ -120,8 +122,11 @@ impl Events {
             // An edit makes no sound. But if it replaces the event of a message that has not been announced yet, the user would
             // never be alerted. It is then treated as a new message, provided that it is still unread when it is sent.
             let is_unannounced =
-                |old: &PendingEvent| old.is_in(&sender) && !old.summary.message.is_edit;
-            if event.summary.message.is_edit && self.chats.iter().any(is_unannounced) {
+                |old: &&PendingEvent| old.is_in(&sender) && !old.summary.message.is_edit;
+            if event.summary.message.is_edit
+                && let Some(old) = self.chats.iter().find(is_unannounced)
+            {
+                event.stands_for = Some(old.announces());
                 Arc::make_mut(&mut event.summary).message.is_edit = false;
                 event.may_be_stale = true;
             }
@@ -159,6 +164,7 @@ impl PendingEvent {
             },
             marker,
             may_be_stale: false,
+            stands_for: None,
         }
     }
 
@@ -170,6 +176,11 @@ impl PendingEvent {
             Arc::make_mut(&mut summary).text = None;
         }
         summary
+    }
+
+    /// The time of the message for which it alerts the user.
+    fn announces(&self) -> i64 {
+        self.stands_for.unwrap_or(self.summary.at)
     }
 
     fn is_in(&self, chat: &Jid) -> bool {
@@ -279,6 +290,14 @@ impl Queue {
             events.resume.take_if(|resume| resume.is(event));
             events.clears.retain(|clear| !clear.is(event));
             events.badge.take_if(|badge| badge.is(event));
+
+            // An edit that arrived while its message was being announced must not alert again.
+            for edit in &mut events.chats {
+                if edit.stands_for == Some(event.announces()) && edit.is_in(&event.summary.sender) {
+                    edit.stands_for = None;
+                    Arc::make_mut(&mut edit.summary).message.is_edit = true;
+                }
+            }
         });
     }
 
@@ -491,5 +510,25 @@ mod tests {
         events.add(event(Visible::Message, 2), CHATS_MAX);
         assert!(events.interrupts(&badge));
         assert!(!events.interrupts(&event(Visible::Message, 1)));
+    }
+
+    #[test]
+    fn an_edit_alerts_only_until_its_message_has_been_announced() {
+        let mut queue = Queue::default();
+        let message = event(Visible::Message, 1);
+        let Added::First(events) = queue.add(KEY, message.clone(), true) else {
+            panic!("no task was asked for");
+        };
+        let is_quiet = || events.borrow().first().unwrap().summary.message.is_edit;
+
+        for at in [2, 3] {
+            let mut edit = event(Visible::Message, at);
+            Arc::make_mut(&mut edit.summary).message.is_edit = true;
+            queue.add(KEY, edit, true);
+            assert!(!is_quiet());
+        }
+
+        queue.settle(KEY, &message);
+        assert!(is_quiet());
     }
 }

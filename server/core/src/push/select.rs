@@ -12,7 +12,9 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
-use eider_xmpp::payload::visible::{Visible, has_custom_payload, is_retraction, visible};
+use eider_xmpp::payload::visible::{
+    Visible, has_custom_payload, is_edit, is_retraction, is_transient, visible,
+};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use super::devices::{Device, Devices};
@@ -226,7 +228,11 @@ fn select(
     at: Timestamp,
     is_recipient: impl Fn(&Device) -> bool,
 ) -> Option<Wake> {
-    let devices = account.push.as_deref().filter(|_| !account.disabled)?;
+    let devices = account.push.as_deref()?;
+    if account.disabled || is_transient(stanza) {
+        return None;
+    }
+
     let (sender, clears) = (stanza.from()?, is_retraction(stanza));
     // `shown` is `None` if the server sees nothing to show. The app must then decide, if there is a custom payload.
     let shown = if clears {
@@ -315,7 +321,10 @@ fn summarise(
         sender: stanza.from()?.clone(),
         is_group: room.is_some(),
         text,
-        message: message.unwrap_or_default(),
+        message: MessageDetails {
+            is_edit: is_edit(stanza),
+            ..message.unwrap_or_default()
+        },
         proposal: (kind == Visible::Call)
             .then(|| proposal_of(stanza))
             .flatten(),

@@ -260,9 +260,9 @@ impl Sender {
         // A notification that names no sender stands for all waiting events but calls. A silent one stands only for silent
         // events.
         if !device.names_chat() && pending.summary.kind != Visible::Call {
-            covered.extend(self.events.borrow().others().cloned());
-            covered
-                .retain(|event| pending.summary.silent.is_none() || event.summary.silent.is_some());
+            let is_covered =
+                |event: &&PendingEvent| summary.silent.is_none() || event.summary.silent.is_some();
+            covered.extend(self.events.borrow().others().filter(is_covered).cloned());
         }
         // Record which chats the device shows a notification for, so that reading or retracting can clear it later.
         for event in covered.iter().map(|event| &event.summary).chain([&summary]) {
@@ -291,6 +291,10 @@ impl Sender {
         }
         if matches!(outcome, Outcome::Accepted) {
             push.note_badge_sent(account, device, &summary);
+            if summary.silent.is_none() {
+                let shows_text = push.shows_text(account, device);
+                push.shown.confirm(self.key, &summary, shows_text);
+            }
         }
         for event in &covered {
             push.queue.lock().settle(self.key, event);

@@ -38,6 +38,8 @@ struct LastNotification {
     message: u64,
     /// Whether the device has removed the notification, or is being asked to.
     is_cleared: bool,
+    /// A hash of what it says, once the push service has accepted it.
+    wording: Option<u64>,
 }
 
 impl ShownChats {
@@ -60,9 +62,38 @@ impl ShownChats {
         let shown = LastNotification {
             message: ShownChats::message(summary),
             is_cleared: false,
+            wording: None,
         };
         self.0
             .insert(ShownChats::entry(device, &summary.sender), shown);
+    }
+
+    /// `None` if the text is not known, because it is read from the archive later.
+    fn wording(summary: &Summary, shows_text: bool) -> Option<u64> {
+        let hasher = FixedState::default();
+        if shows_text && summary.message.has_text {
+            Some(hasher.hash_one(summary.text.as_ref()?))
+        } else {
+            Some(hasher.hash_one(summary.message.is_edit))
+        }
+    }
+
+    /// Records that the push service has accepted the chat's last notification.
+    pub fn confirm(&self, device: Key, summary: &Summary, shows_text: bool) {
+        let entry = ShownChats::entry(device, &summary.sender);
+        if let Some(old) = self.0.get(&entry) {
+            let wording = ShownChats::wording(summary, shows_text);
+            self.0.insert(entry, LastNotification { wording, ..old });
+        }
+    }
+
+    /// Whether the device is known to show just what this correction would make it show.
+    pub fn is_repeated_by(&self, device: Key, edit: &Summary, shows_text: bool) -> bool {
+        let shown = self.0.get(&ShownChats::entry(device, &edit.sender));
+        let wording = shown.and_then(|one| one.wording);
+        wording.is_some()
+            && wording == ShownChats::wording(edit, shows_text)
+            && !self.lacks_original(device, edit)
     }
 
     /// Records whether a notification has been cleared, and returns whether one was shown until now.
@@ -139,5 +170,37 @@ impl Push {
             }
         };
         tasks::spawn(self.stop.clone().run_until_cancelled_owned(waking));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_storage::AccountId;
+
+    use super::*;
+
+    const KEY: Key = (AccountId(1), 7);
+
+    fn version(text: &str) -> Summary {
+        Summary {
+            text: Some(text.to_owned()),
+            silent: None,
+            message: MessageDetails {
+                has_text: true,
+                ..MessageDetails::default()
+            },
+            ..Summary::silent(Silent::Clear, Jid::parse("a@b").unwrap())
+        }
+    }
+
+    #[test]
+    fn an_edit_is_a_repeat_only_of_an_accepted_notification_with_its_text() {
+        let shown = ShownChats::new();
+        shown.add(KEY, &version("one"));
+        assert!(!shown.is_repeated_by(KEY, &version("one"), true));
+
+        shown.confirm(KEY, &version("one"), true);
+        assert!(shown.is_repeated_by(KEY, &version("one"), true));
+        assert!(!shown.is_repeated_by(KEY, &version("two"), true));
     }
 }

@@ -84,7 +84,6 @@ impl MessageDetails {
             id: id.map(String::from),
             replaces: replaces.filter(|id| id.len() <= FIELD_BYTES_MAX),
             has_text,
-            is_edit: stanza.has("replace", ns::CORRECTION),
             is_retraction: is_retraction(stanza),
             ..MessageDetails::default()
         }

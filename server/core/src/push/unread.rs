@@ -81,12 +81,20 @@ impl Push {
     }
 
     pub(super) fn has_badge(&self, account: &CachedAccount, device: &Device) -> bool {
+        self.includes(account, device, PushDetail::Badge)
+    }
+
+    pub(super) fn shows_text(&self, account: &CachedAccount, device: &Device) -> bool {
+        self.includes(account, device, PushDetail::Text)
+    }
+
+    fn includes(&self, account: &CachedAccount, device: &Device, detail: PushDetail) -> bool {
         let Some(target) = device.direct.as_deref().filter(|one| !one.is_for_calls()) else {
             return false;
         };
         let config = self.config.borrow();
         let service = config.push_service(account.bare().domain(), &target.service);
-        service.is_some_and(|service| service.includes(PushDetail::Badge))
+        service.is_some_and(|service| service.includes(detail))
     }
 
     /// Updates an account's cached total for an event that has arrived at its home, the cluster member that serves the account.
@@ -237,6 +245,11 @@ impl Push {
         if is_room_edit && self.shown.lacks_original(key, &summary) {
             return None;
         }
+        // An app server cannot update a notification without a sound, so the app must do that.
+        if is_alert && summary.message.is_edit && device.direct.is_none() {
+            let wake_up = Summary::silent(Silent::Resume, summary.sender.clone());
+            return (!device.always_alerts()).then(|| Arc::new(wake_up));
+        }
         // The list is needed in two cases. After a read marker, a retraction or a correction, a direct device must show what is
         // still unread. And a message that may have been read or retracted while it was queued must be checked before it alerts
         // the user.
@@ -254,6 +267,13 @@ impl Push {
                 .correct_by_list(account, device, summary, &list)
                 .await?;
             badge = Some(conversations::total(&list));
+        }
+        let shows_text = self.shows_text(account, device);
+        if is_alert
+            && summary.message.is_edit
+            && self.shown.is_repeated_by(key, &summary, shows_text)
+        {
+            return None;
         }
         // A ringing call or a request to connect must not wait for the count, so it is sent without a badge.
         let is_urgent =
