@@ -140,6 +140,10 @@ async function variants() {
   const call = await gets(voip, undefined);
   assert.deepEqual([call["apns-push-type"], call.data.call_id], ["voip", "c1"]);
   assert(Number(call["apns-expiration"]) <= Date.now() / 1000 + 5, "a call is stored for too long");
+  const ringing = await gets(plain, "Incoming call");
+  await romeo.send(xml("message", { type: "chat", to: account }, xml("retract", propose.attrs)));
+  assert.equal((await gets(plain, "Missed call")).data.tag, ringing.data.tag);
+  assert.equal(sentTo(voip).length, 1);
 }
 
 async function groups() {

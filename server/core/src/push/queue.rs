@@ -117,7 +117,10 @@ impl Events {
         } else if event.summary.silent.is_some() {
             self.resume = Some(event);
         } else if event.summary.kind == Visible::Call {
-            self.call = Some(event);
+            let is_other_calling = self.call.as_ref().is_some_and(|call| !call.is_in(&sender));
+            if !(event.summary.message.is_cancelled_call && is_other_calling) {
+                self.call = Some(event);
+            }
         } else {
             // An edit makes no sound. But if it replaces the event of a message that has not been announced yet, the user would
             // never be alerted. It is then treated as a new message, provided that it is still unread when it is sent.

@@ -13,7 +13,7 @@ use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
 use eider_xmpp::payload::visible::{
-    Visible, has_custom_payload, is_edit, is_retraction, is_transient, visible,
+    Visible, cancelled_call, has_custom_payload, is_edit, is_retraction, is_transient, visible,
 };
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
@@ -235,11 +235,7 @@ fn select(
 
     let (sender, clears) = (stanza.from()?, is_retraction(stanza));
     // `shown` is `None` if the server sees nothing to show. The app must then decide, if there is a custom payload.
-    let shown = if clears {
-        Some(Visible::Message)
-    } else {
-        visible(stanza)
-    };
+    let shown = shown_as(stanza);
     let kind = shown.or_else(|| has_custom_payload(stanza).then_some(Visible::Message))?;
     let is_own = sender.bare_str() == account.bare().as_str()
         || (kind == Visible::Invitation && is_invited_by(stanza, account.bare()));
@@ -262,7 +258,7 @@ fn select(
                 || (is_own && sender.resource() == Some(device.resource.as_str()))
                 || device.settings.muted.contains(sender.bare_str())
         };
-        if is_excluded || (device.is_for_calls() && kind != Visible::Call) {
+        if is_excluded || !can_show(device, kind, stanza) {
             continue;
         }
         let verdict = room.filter(|_| !clears).map_or(Verdict::Notify, |room| {
@@ -290,6 +286,26 @@ fn select(
         undecided,
         summary: Arc::new(summarise(stanza, kind, room, at, &notified)?),
     })
+}
+
+/// The kind of notification that a stanza causes or replaces.
+fn shown_as(stanza: &Stanza) -> Option<Visible> {
+    if is_retraction(stanza) {
+        Some(Visible::Message)
+    } else {
+        visible(stanza).or_else(|| cancelled_call(stanza).map(|_| Visible::Call))
+    }
+}
+
+/// A PushKit token must ring for every notification, and only a direct one can replace that of a cancelled call.
+fn can_show(device: &Device, kind: Visible, stanza: &Stanza) -> bool {
+    match kind {
+        Visible::Call if cancelled_call(stanza).is_some() => {
+            device.direct.is_some() && !device.is_for_calls()
+        }
+        Visible::Call => true,
+        _ => !device.is_for_calls(),
+    }
 }
 
 /// Whether a room has sent this invitation in the name of `account`.

@@ -4,7 +4,7 @@ use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
-use eider_xmpp::payload::visible::{Visible, is_retraction};
+use eider_xmpp::payload::visible::{Visible, cancelled_call, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +46,8 @@ pub(super) struct MessageDetails {
     pub has_text: bool,
     pub is_edit: bool,
     pub is_retraction: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_cancelled_call: bool,
     /// The account that wrote a group chat message, unless the room keeps that secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<BareJid>,
@@ -85,6 +87,7 @@ impl MessageDetails {
             replaces: replaces.filter(|id| id.len() <= FIELD_BYTES_MAX),
             has_text,
             is_retraction: is_retraction(stanza),
+            is_cancelled_call: cancelled_call(stanza).is_some(),
             ..MessageDetails::default()
         }
     }
@@ -139,7 +142,9 @@ impl Summary {
 
     /// Whether this is a call that may still be answered.
     pub(super) fn is_ringing(&self, now: Timestamp) -> bool {
-        self.kind == Visible::Call && self.at > now.minus_seconds(RING_SECONDS).0
+        self.kind == Visible::Call
+            && !self.message.is_cancelled_call
+            && self.at > now.minus_seconds(RING_SECONDS).0
     }
 
     /// The summary as JSON.
@@ -161,8 +166,13 @@ pub(super) fn text_of(stanza: &Stanza) -> Option<String> {
     Some(text.chars().take(TEXT_MAX).collect())
 }
 
-/// The audio or video call that a message proposes.
+/// The audio or video call that a message proposes or cancels.
 pub(super) fn proposal_of(stanza: &Stanza) -> Option<Proposal> {
+    if let Some(id) = cancelled_call(stanza) {
+        let media = Vec::new();
+        return (id.len() <= CALL_ID_MAX).then_some(Proposal { id, media });
+    }
+
     let propose = stanza.child("propose", ns::JINGLE_MESSAGE)?;
     let id = propose.attr("id").filter(|id| id.len() <= CALL_ID_MAX)?;
     let is_offered = |media: &&str| {

@@ -56,6 +56,20 @@ pub fn is_retraction(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message && !stanza.is_error() && stanza.has("retract", ns::RETRACTION)
 }
 
+/// The id of the call that a message cancels before it was answered (XEP-0353, XEP-0482).
+pub fn cancelled_call(stanza: &Stanza) -> Option<String> {
+    let retract = stanza.child("retract", ns::JINGLE_MESSAGE);
+    let retract = retract.or_else(|| stanza.child("retract", ns::CALL_INVITES))?;
+    // After a tie-break, the two are in each other's call.
+    if stanza.kind() != Kind::Message
+        || stanza.is_error()
+        || retract.has("tie-break", ns::JINGLE_MESSAGE)
+    {
+        return None;
+    }
+    retract.attr("id").map(str::to_owned)
+}
+
 /// Whether a message is to be stored (XEP-0334) and has an app's own element, such as an offer. Only the app knows whether a
 /// person would see that.
 pub fn has_custom_payload(stanza: &Stanza) -> bool {
