@@ -99,6 +99,18 @@ section! {
         pub invitation: String = "Invitation to a group".to_owned(),
         /// For a contact request.
         pub contact_request: String = "Contact request".to_owned(),
+        /// For an attached image.
+        pub photo: String = "Photo".to_owned(),
+        /// For an attached video.
+        pub video: String = "Video".to_owned(),
+        /// For a voice message or another audio file.
+        pub audio: String = "Audio message".to_owned(),
+        /// For any other attached file.
+        pub file: String = "File".to_owned(),
+        /// For a sticker.
+        pub sticker: String = "Sticker".to_owned(),
+        /// For a shared location.
+        pub location: String = "Location".to_owned(),
     }
 }
 

@@ -27,6 +27,7 @@ pub mod muc;
 pub mod occupant_id;
 pub mod offline;
 pub mod ping;
+pub mod preview;
 pub mod privacy;
 pub mod private;
 pub mod privilege;

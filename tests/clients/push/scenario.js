@@ -163,6 +163,9 @@ async function groups() {
   const write = (text) => desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
   await write("Hello");
   await gets(android, "王芳: Hello");
+  const url = "https://example.org/beach.jpg";
+  await desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, url), xml("x", "jabber:x:oob", xml("url", {}, url))));
+  await gets(android, "王芳: Photo");
   await succeed("room", "set", room, "whois=moderators");
   await write("Boo");
   await gets(android, "Ghost: Boo");

@@ -7,6 +7,7 @@
 use aws_lc_rs::aead::{AES_128_GCM, Aad, RandomizedNonceKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use eider_config::push_services::PushTexts;
 use eider_storage::Timestamp;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
@@ -15,7 +16,7 @@ use eider_xmpp::payload::push::{Enable, Encryption};
 use eider_xmpp::payload::visible::Visible;
 use serde::Serialize;
 
-use super::summary::Summary;
+use super::summary::{Summary, describe};
 
 /// Stands in for the text. App servers treat a notification without a body as unimportant, and phones may then delay it.
 const PLACEHOLDER: &str = "New message";
@@ -47,7 +48,12 @@ pub(super) fn build(settings: &Enable, summary: &Summary, now: Timestamp) -> Ele
         // A call rings only if the device has asked for that, and the caller may still be waiting. Otherwise it is announced like
         // a message.
         let rings = settings.rings && summary.is_ringing(now);
-        encrypt(encryption, payload(summary, rings))
+        let text = describe(
+            summary.text.clone(),
+            summary.message.attachment,
+            &PushTexts::default(),
+        );
+        encrypt(encryption, payload(summary, text.as_deref(), rings))
     });
     let priority = Element::new("priority", ns::TIGASE_PRIORITY).with_text("high");
     Element::new("notification", ns::PUSH)
@@ -69,12 +75,12 @@ fn form(summary: &Summary) -> Element {
 }
 
 /// The content to encrypt, which describes a chat message, a group chat message, a contact request or a ringing call.
-fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
+fn payload<'a>(summary: &'a Summary, text: Option<&'a str>, rings: bool) -> Payload<'a> {
     let mut payload = Payload {
         unread: 1,
         sender: summary.sender.bare_str(),
         kind: "chat",
-        message: Some(summary.text.as_deref().unwrap_or(PLACEHOLDER)),
+        message: Some(text.unwrap_or(PLACEHOLDER)),
         nickname: None,
         sid: None,
         media: None,

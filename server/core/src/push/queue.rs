@@ -332,6 +332,7 @@ impl Queue {
                 for event in events.chats.iter_mut().filter(|event| event.is_in(chat)) {
                     let summary = Arc::make_mut(&mut event.summary);
                     (summary.text, summary.message.has_text) = (None, false);
+                    summary.message.attachment = None;
                 }
             });
         }

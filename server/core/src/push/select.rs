@@ -10,6 +10,7 @@ use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
+use eider_xmpp::payload::preview::Preview;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
 use eider_xmpp::payload::visible::{
@@ -19,7 +20,7 @@ use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use super::devices::{Device, Devices};
 use super::mentions::{Mentions, Verdict};
-use super::summary::{MessageDetails, Silent, Summary, proposal_of, text_of};
+use super::summary::{MessageDetails, Silent, Summary, proposal_of};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::PrivacyList;
 use crate::sessions::{SessionHandle, Sessions};
@@ -325,7 +326,11 @@ fn summarise(
     devices: &[&Arc<Device>],
 ) -> Option<Summary> {
     let names_chat = devices.iter().any(|device| device.names_chat());
-    let text = names_chat.then(|| text_of(stanza)).flatten();
+    let Preview { text, attachment } = if names_chat {
+        Preview::of(stanza)
+    } else {
+        Preview::default()
+    };
     let is_direct = devices.iter().any(|device| device.direct.is_some());
     let message = is_direct.then(|| MessageDetails {
         author: room.and_then(|room| room.author.clone()),
@@ -338,6 +343,7 @@ fn summarise(
         is_group: room.is_some(),
         text,
         message: MessageDetails {
+            attachment,
             is_edit: is_edit(stanza),
             ..message.unwrap_or_default()
         },

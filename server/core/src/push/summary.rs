@@ -1,15 +1,14 @@
 //! The description of an event from which its notifications are built.
 
+use eider_config::push_services::PushTexts;
 use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::hints;
+use eider_xmpp::payload::preview::Attachment;
 use eider_xmpp::payload::visible::{Visible, cancelled_call, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
-/// The most characters of a message that a notification contains.
-const TEXT_MAX: usize = 255;
 /// A call with a longer id is announced like a message.
 const CALL_ID_MAX: usize = 256;
 /// A direct notification leaves out an id or an address that is longer.
@@ -44,6 +43,8 @@ pub(super) struct MessageDetails {
     pub id: Option<String>,
     /// Whether it has a text to show, even if the summary has lost it.
     pub has_text: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attachment: Option<Attachment>,
     pub is_edit: bool,
     pub is_retraction: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -160,10 +161,25 @@ impl Summary {
     }
 }
 
-/// The start of a message's body, unless the message is end-to-end encrypted.
-pub(super) fn text_of(stanza: &Stanza) -> Option<String> {
-    let text = hints::readable_text(stanza)?;
-    Some(text.chars().take(TEXT_MAX).collect())
+/// A message's text, after the name of its kind of attachment.
+pub(super) fn describe(
+    text: Option<String>,
+    attachment: Option<Attachment>,
+    texts: &PushTexts,
+) -> Option<String> {
+    let label = match attachment {
+        None => return text,
+        Some(Attachment::Photo) => &texts.photo,
+        Some(Attachment::Video) => &texts.video,
+        Some(Attachment::Audio) => &texts.audio,
+        Some(Attachment::File) => &texts.file,
+        Some(Attachment::Sticker) => &texts.sticker,
+        Some(Attachment::Location) => &texts.location,
+    };
+    Some(match text {
+        Some(caption) => format!("{label}: {caption}"),
+        None => label.clone(),
+    })
 }
 
 /// The audio or video call that a message proposes or cancels.

@@ -9,6 +9,7 @@ use eider_base::clock;
 use eider_config::push_services::{PushDetail, PushTexts};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, RoomFound, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::preview::Preview;
 use eider_xmpp::payload::visible::{Visible, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use quick_cache::sync::Cache;
@@ -21,7 +22,7 @@ use super::jwt;
 use super::names::NameCache;
 use super::service::Service;
 use crate::push::Push;
-use crate::push::summary::{FIELD_BYTES_MAX, RING_SECONDS, Silent, Summary, text_of};
+use crate::push::summary::{FIELD_BYTES_MAX, RING_SECONDS, Silent, Summary, describe};
 
 /// How long a service keeps a notification for a device that is offline.
 const TTL_SECONDS: i64 = 7 * 86_400;
@@ -239,6 +240,7 @@ impl Push {
             if text.is_none() && summary.message.has_text {
                 text = lookups.run(self.archived_text(lookups, id, summary)).await;
             }
+            let text = describe(text, summary.message.attachment, &settings.texts);
             content.body = text.or(content.body.take());
         }
         // A `Sync` whose sender is the account itself only asks the app to resume its session, and is about no chat.
@@ -320,7 +322,7 @@ impl Push {
                 break;
             }
             if stanza.id().as_deref() == id && stanza.from() == Some(&summary.sender) {
-                return text_of(&stanza);
+                return Preview::of(&stanza).text;
             }
         }
         None
