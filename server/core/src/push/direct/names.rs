@@ -40,6 +40,16 @@ impl Names {
     /// The name of the person who wrote a group chat message, or else their nickname. `None` for any other event.
     pub fn author(&self, summary: &Summary) -> Option<String> {
         let nick = summary.sender.resource().filter(|_| summary.is_group)?;
+        // The host's own messages have its name as their nickname.
+        let host = summary
+            .sender
+            .domain()
+            .split_once('.')
+            .map(|(_, host)| host);
+        if summary.message.author.is_none() && host == Some(nick) {
+            return None;
+        }
+
         Some(shorten(self.author.as_deref().unwrap_or(nick)))
     }
 }
@@ -112,5 +122,25 @@ impl NameCache {
             }
         }
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::push::summary::Silent;
+
+    #[test]
+    fn a_message_from_the_host_has_no_author() {
+        let author = |nick: &str| {
+            let sender = Jid::parse(&format!("trip@conference.example.org/{nick}")).unwrap();
+            Names::default().author(&Summary {
+                is_group: true,
+                silent: None,
+                ..Summary::silent(Silent::Clear, sender)
+            })
+        };
+        assert_eq!(author("example.org"), None);
+        assert_eq!(author("Anna").as_deref(), Some("Anna"));
     }
 }
