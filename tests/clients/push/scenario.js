@@ -172,6 +172,23 @@ async function groups() {
   assert(!sentTo(iphone).some((one) => one.shown), "the owner was alerted");
 }
 
+async function moderation() {
+  const [account, author, phone] = [await newAccount("pupil"), await newAccount("teacher"), await deviceOf(backend)];
+  const room = `push-class@conference.${env.EIDER_HOST}`;
+  await succeed("user", "profile", author, "--name", "Ms Lee");
+  await succeed("room", "create", room, "membersonly=1", "--owner", author, "--member", account, "--subscribe");
+  await register(account, phone);
+  const desk = await online(author, "desk");
+  await desk.send(xml("presence", { to: `${room}/push-teacher` }, xml("x", "http://jabber.org/protocol/muc")));
+  await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));
+  for (const text of ["Kept", "Gone"]) await desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
+  const { id } = (await desk.stanza("the echo", (stanza) => stanza.getChildText("body") === "Gone")).getChild("stanza-id").attrs;
+  await gets(phone, "Ms Lee: Gone");
+  await desk.iqCaller.set(xml("moderate", { xmlns: "urn:xmpp:message-moderate:1", id }, xml("retract", "urn:xmpp:message-retract:1")), room);
+  const { shown } = await until("the earlier message is shown", () => sentTo(phone).find((one) => one.data.type === "edit"));
+  assert.equal(shown.body, "Ms Lee: Kept");
+}
+
 async function reinstalled() {
   const account = await newAccount("reinstalled");
   const [before, after] = [await deviceOf(apple, 411), await deviceOf(apple, 410)];
@@ -238,6 +255,7 @@ async function refusals() {
 await Promise.all([
   ...services.map((one) => test(`${one.config.kind}: success, a dead token, throttling and an outage`, () => answers(one))),
   test("edits, retractions and reading update the chat's notification", changes),
+  test("after a moderation, the notification still names the author", moderation),
 ]);
 await test("no details by default, data-only messages, and VoIP", variants);
 await test("an APNs token that was registered after it expired is kept", reinstalled);

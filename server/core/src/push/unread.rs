@@ -36,7 +36,7 @@ use super::summary::{Silent, Summary};
 use super::tallies::Tally;
 use crate::account::cache::CachedAccount;
 use crate::account::reach::PrivacyList;
-use crate::conversations::{self, Conversation, is_local_room, is_message};
+use crate::conversations::{self, Conversation, ROOMS_MAX, is_local_room, is_message};
 use crate::peers::FeatureLevel;
 
 /// After this time, a notification is sent without what is still being read from the database.
@@ -365,16 +365,41 @@ impl Push {
         if is_room && account.blocks_anybody() {
             return None;
         }
+        let mut author = public_author(event, &stanza, &row.peer);
+        if is_room && author.is_none() {
+            author = self.subscribed_author(&stanza, &row.peer).await;
+        }
         let room = is_room.then(|| RoomPushContext {
             is_private: conversation.is_members_only || conversation.is_subscribed,
             is_subscribed: conversation.is_subscribed,
             nick: None,
             is_mentioned: false,
             mentions: Mentions::of(&stanza),
-            author: public_author(event, &stanza, &row.peer),
+            author,
         });
         let wake = Wake::for_archived(account, &stanza, room.as_ref(), row.at)?;
         (wake.summary.kind == Visible::Message).then_some(wake)
+    }
+
+    /// The author of an archived room message, if she is subscribed under her own user name, which no room keeps secret. A
+    /// moderator's retraction comes from the room itself, so [`public_author`] has nothing to go by.
+    async fn subscribed_author(&self, message: &Stanza, peer: &str) -> Option<BareJid> {
+        let author = BareJid::parse(peer).ok()?;
+        let from = message.from()?;
+        let (_, host) = from.domain().split_once('.')?;
+        if author.localpart()? != from.resource()? || author.domain() != host {
+            return None;
+        }
+
+        let subscribed = self
+            .storage
+            .room_memberships(peer, true, "", ROOMS_MAX)
+            .await
+            .ok()?;
+        subscribed
+            .iter()
+            .any(|room| room.jid == from.bare_str())
+            .then_some(author)
     }
 }
 
