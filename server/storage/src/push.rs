@@ -19,12 +19,16 @@ pub struct PushRegistration {
     pub refusals: u32,
 }
 
+/// Identifies a marker within its account: a hash of a device's id and a chat or a kind of event, or just the id in the form of
+/// version 0.2. Its column is called `device`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct MarkerKey(pub i64);
+
 /// A marker for a device that may still have to be woken. It describes the newest event with its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushDue {
     pub account: AccountId,
-    /// The key within the account: the device's id, or a hash of that and a chat.
-    pub device: i64,
+    pub key: MarkerKey,
     /// The time of the event.
     pub at: Timestamp,
     /// The server's own description of the event.
@@ -33,8 +37,8 @@ pub struct PushDue {
 
 impl PushDue {
     /// The key after which a page starts.
-    pub(crate) fn key(after: Option<&PushDue>) -> (i64, i64) {
-        after.map_or((i64::MIN, i64::MIN), |due| (due.account.0, due.device))
+    pub(crate) fn page_start(after: Option<&PushDue>) -> (i64, i64) {
+        after.map_or((i64::MIN, i64::MIN), |due| (due.account.0, due.key.0))
     }
 }
 
@@ -81,8 +85,11 @@ pub trait Push {
     /// Writes markers, as [`Commit::push_due`](crate::Commit::push_due) does. An older marker never replaces a newer one.
     async fn push_due_set(&self, markers: &[PushDue]) -> Result<(), Error>;
 
-    /// Removes the markers of these accounts and devices, unless they are newer than the given time.
-    async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error>;
+    /// Removes the markers of these accounts and keys, unless they are newer than the given time.
+    async fn push_due_clear(
+        &self,
+        markers: &[(AccountId, MarkerKey, Timestamp)],
+    ) -> Result<(), Error>;
 
     /// At most `limit` markers after `after`, each with its account's bare JID, or `None` if the account has been removed.
     async fn push_due_list(

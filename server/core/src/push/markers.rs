@@ -20,7 +20,7 @@ use std::time::Duration;
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_base::slots::Slots;
 use eider_base::tasks;
-use eider_storage::{PushDue, Timestamp};
+use eider_storage::{MarkerKey, PushDue, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::Visible;
 use futures_util::future::BoxFuture;
@@ -40,13 +40,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const PAGE: usize = 1_000;
 
 /// The marker with the key `marker` for a device's event.
-pub(super) fn build((account, device): Key, marker: i64, summary: &Summary) -> PushDue {
+pub(super) fn build((account, device): Key, marker: MarkerKey, summary: &Summary) -> PushDue {
     let mut stored = summary.for_marker();
     stored["device"] = device.into();
     PushDue {
         account,
-        // Despite its name, this field holds the marker's key. The device's id is in the summary.
-        device: marker,
+        key: marker,
         at: Timestamp(summary.at),
         summary: stored.to_string(),
     }
@@ -57,13 +56,13 @@ pub(super) fn build((account, device): Key, marker: i64, summary: &Summary) -> P
 fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
     let stored: Value = serde_json::from_str(&marker.summary).ok()?;
     // A marker from version 0.2 has no device in its summary, because its key is the device's id.
-    let device = stored["device"].as_i64().unwrap_or(marker.device);
+    let device = stored["device"].as_i64().unwrap_or(marker.key.0);
     let mut summary: Summary = serde_json::from_str(&marker.summary).ok()?;
     // A correction makes no sound, but it may have replaced the marker of a message that was never announced. Treat it as new.
     summary.message.is_edit = false;
     let event = PendingEvent {
         may_be_stale: true,
-        ..PendingEvent::new(Arc::new(summary), marker.device)
+        ..PendingEvent::new(Arc::new(summary), marker.key)
     };
     Some(((marker.account, device), event))
 }
@@ -81,9 +80,9 @@ impl Push {
     }
 
     /// The key of an event's marker. Events that replace each other in the queue have the same key.
-    pub(super) fn marker_key(&self, device: i64, summary: &Summary) -> i64 {
+    pub(super) fn marker_key(&self, device: i64, summary: &Summary) -> MarkerKey {
         if !self.sessions.peers.all_support(FeatureLevel::V0_3) {
-            return device;
+            return MarkerKey(device);
         }
         let chat = summary.sender.bare_str();
         let name = match summary.silent {
@@ -94,7 +93,9 @@ impl Push {
             Some(Silent::Badge) => format!("{device} badge"),
         };
         let hash = digest(&SHA256, name.as_bytes());
-        i64::from_be_bytes(*hash.as_ref().first_chunk().expect("32 bytes"))
+        MarkerKey(i64::from_be_bytes(
+            *hash.as_ref().first_chunk().expect("32 bytes"),
+        ))
     }
 
     /// Flushes markers periodically, and keeps the set of accounts with push registrations loaded, so that rooms can skip all
@@ -131,7 +132,7 @@ impl Push {
             if !is_storage_up {
                 let mut queue = self.queue.lock();
                 for (key, marker) in page {
-                    queue.mark_later(*key, marker.device);
+                    queue.mark_later(*key, marker.key);
                 }
             }
         }
@@ -200,9 +201,7 @@ impl Push {
                         }
                     }
                     // The account has been removed, or the marker cannot be parsed, so the marker is deleted.
-                    None => {
-                        (self.queue.lock()).clear_later(marker.account, marker.device, marker.at)
-                    }
+                    None => (self.queue.lock()).clear_later(marker.account, marker.key, marker.at),
                 }
                 *after = Some(marker);
             }

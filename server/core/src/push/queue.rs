@@ -9,7 +9,7 @@
 //! event, calls `settle` to remove it, and calls `finish` when none is left.
 //!
 //! A *marker* is a database row from which an event is restored after a restart or a failover. It is identified by the account
-//! and a *marker key*, the `i64` called `marker` here. Events that replace each other have the same marker key, so a device has
+//! and a *marker key*. Events that replace each other have the same marker key, so a device has
 //! one marker for each chat, for example. The type `Key` is something else, and identifies a device.
 //!
 //! The queue collects the markers to write, and those to delete because no event needs them any more. A periodic flush in
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::metrics::Metrics;
-use eider_storage::{AccountId, PushDue, Timestamp};
+use eider_storage::{AccountId, MarkerKey, PushDue, Timestamp};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::visible::Visible;
 use tokio::sync::watch;
@@ -57,8 +57,7 @@ pub(super) struct PendingEvent {
     pub since: Instant,
     /// When it may be sent.
     pub due_at: Instant,
-    /// The key of its marker.
-    pub marker: i64,
+    pub marker: MarkerKey,
     /// Whether its message may have been read or retracted meanwhile. That is then checked before the user is alerted.
     pub may_be_stale: bool,
     /// For an edit that alerts in place of an unannounced message, the time of that message.
@@ -154,7 +153,7 @@ impl Events {
 }
 
 impl PendingEvent {
-    pub fn new(summary: Arc<Summary>, marker: i64) -> PendingEvent {
+    pub fn new(summary: Arc<Summary>, marker: MarkerKey) -> PendingEvent {
         let since = Instant::now();
         let is_delayed = summary.clears() || summary.is_badge();
         PendingEvent {
@@ -200,7 +199,7 @@ struct WaitingDevice {
     events: watch::Sender<Events>,
     /// The device's markers that may be in the database, by marker key, each with the time of its newest event. When no event
     /// needs a marker any more, its entry moves to `Queue::markers_to_delete`.
-    stored_markers: HashMap<i64, Timestamp>,
+    stored_markers: HashMap<MarkerKey, Timestamp>,
 }
 
 fn keep_newest<K: Eq + Hash>(times: &mut HashMap<K, Timestamp>, key: K, at: Timestamp) {
@@ -223,9 +222,9 @@ pub(super) struct Queue {
     waiting: HashMap<Key, WaitingDevice>,
     event_count: usize,
     /// The markers that must be written, each as its device and the marker's key.
-    markers_to_write: HashSet<(Key, i64)>,
+    markers_to_write: HashSet<(Key, MarkerKey)>,
     /// The markers that must be deleted, by account and marker key, each with a time. A stored marker that is newer stays.
-    markers_to_delete: HashMap<(AccountId, i64), Timestamp>,
+    markers_to_delete: HashMap<(AccountId, MarkerKey), Timestamp>,
 }
 
 impl Queue {
@@ -276,7 +275,7 @@ impl Queue {
         waiting.events.send_modify(change);
         let events = waiting.events.borrow();
         self.event_count += events.all().count();
-        let needed: HashSet<i64> = events.all().map(|event| event.marker).collect();
+        let needed: HashSet<MarkerKey> = events.all().map(|event| event.marker).collect();
         for (marker, at) in waiting
             .stored_markers
             .extract_if(|marker, _| !needed.contains(marker))
@@ -352,14 +351,14 @@ impl Queue {
     /// with the same marker key, is waiting here, or has been handled and its marker is about to be deleted.
     pub fn knows(&self, key: Key, marker: &PushDue) -> bool {
         let waiting = self.waiting.get(&key);
-        let waiting = waiting.and_then(|waiting| waiting.stored_markers.get(&marker.device));
-        // Despite its name, `marker.device` holds the marker key. `None` sorts before any time, so an unknown key yields false.
-        waiting.max(self.markers_to_delete.get(&(key.0, marker.device))) >= Some(&marker.at)
+        let waiting = waiting.and_then(|waiting| waiting.stored_markers.get(&marker.key));
+        // `None` sorts before any time, so an unknown key yields false.
+        waiting.max(self.markers_to_delete.get(&(key.0, marker.key))) >= Some(&marker.at)
     }
 
     /// Schedules the deletion of a marker that was written in advance, for an event at the time `at` that is not queued after
     /// all. If a queued event has the same marker key, the marker is deleted only once that event no longer needs it.
-    pub fn withdraw(&mut self, key: Key, marker: i64, at: Timestamp) {
+    pub fn withdraw(&mut self, key: Key, marker: MarkerKey, at: Timestamp) {
         let waiting = self.waiting.get_mut(&key);
         match waiting.filter(|waiting| waiting.stored_markers.contains_key(&marker)) {
             Some(waiting) => keep_newest(&mut waiting.stored_markers, marker, at),
@@ -368,19 +367,19 @@ impl Queue {
     }
 
     /// Schedules the removal of a marker.
-    pub fn clear_later(&mut self, account: AccountId, marker: i64, at: Timestamp) {
+    pub fn clear_later(&mut self, account: AccountId, marker: MarkerKey, at: Timestamp) {
         keep_newest(&mut self.markers_to_delete, (account, marker), at);
     }
 
     /// Schedules writing a marker, if an event still needs it then.
-    pub fn mark_later(&mut self, key: Key, marker: i64) {
+    pub fn mark_later(&mut self, key: Key, marker: MarkerKey) {
         self.markers_to_write.insert((key, marker));
     }
 
     /// Takes the markers that must be written, each with its device. Those whose events have left the queue are dropped.
     pub fn take_to_write(&mut self) -> Vec<(Key, PushDue)> {
         let to_write = std::mem::take(&mut self.markers_to_write);
-        let build = |(key, marker): (Key, i64)| {
+        let build = |(key, marker): (Key, MarkerKey)| {
             let events = self.waiting.get(&key)?.events.borrow();
             // While version 0.2 is in the cluster, all events of a device have the same marker key, but the marker can describe
             // only one of them. A visible event is preferred, and then the newest.
@@ -393,9 +392,11 @@ impl Queue {
         to_write.into_iter().filter_map(build).collect()
     }
 
-    pub fn take_to_delete(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
+    pub fn take_to_delete(&mut self) -> Vec<(AccountId, MarkerKey, Timestamp)> {
         let to_delete = std::mem::take(&mut self.markers_to_delete).into_iter();
-        to_delete.map(|(key, at)| (key.0, key.1, at)).collect()
+        to_delete
+            .map(|((account, marker), at)| (account, marker, at))
+            .collect()
     }
 
     pub fn measure(&self, metrics: &Metrics) {
@@ -409,6 +410,7 @@ mod tests {
     use crate::push::summary::Silent;
 
     const KEY: Key = (AccountId(1), 7);
+    const MARKER: MarkerKey = MarkerKey(7);
 
     fn event(kind: Visible, at: i64) -> PendingEvent {
         let summary = Summary {
@@ -421,7 +423,7 @@ mod tests {
             silent: None,
             message: Default::default(),
         };
-        PendingEvent::new(Arc::new(summary), KEY.1)
+        PendingEvent::new(Arc::new(summary), MARKER)
     }
 
     #[test]
@@ -430,7 +432,7 @@ mod tests {
         let chat = |number: i64| {
             let mut event = event(Visible::Message, number);
             Arc::make_mut(&mut event.summary).sender = Jid::parse(&format!("{number}@b")).unwrap();
-            event.marker = number;
+            event.marker = MarkerKey(number);
             event
         };
         let chats: Vec<_> = (1..=20).map(chat).collect();
@@ -440,7 +442,10 @@ mod tests {
         assert_eq!(queue.take_to_write().len(), 20);
         queue.settle(KEY, &chats[0]);
         queue.hand_over(KEY, &chats[1]);
-        assert_eq!(queue.take_to_delete(), [(KEY.0, 1, Timestamp(1))]);
+        assert_eq!(
+            queue.take_to_delete(),
+            [(KEY.0, MarkerKey(1), Timestamp(1))]
+        );
         assert_eq!(queue.event_count, 18);
     }
 
@@ -464,20 +469,20 @@ mod tests {
             queue.settle(KEY, &first);
         }
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(1_000))]);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(1_000))]);
     }
 
     #[test]
     fn a_withdrawn_marker_stays_while_its_device_waits() {
         let (mut queue, event) = (Queue::default(), event(Visible::Message, 1));
         queue.add(KEY, event.clone(), true);
-        queue.withdraw(KEY, KEY.1, Timestamp(2));
+        queue.withdraw(KEY, MARKER, Timestamp(2));
         assert!(queue.take_to_delete().is_empty());
         queue.settle(KEY, &event);
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(2))]);
-        queue.withdraw(KEY, KEY.1, Timestamp(3));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(3))]);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(2))]);
+        queue.withdraw(KEY, MARKER, Timestamp(3));
+        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(3))]);
     }
 
     #[test]
@@ -498,7 +503,7 @@ mod tests {
             silent: None,
             ..Summary::silent(Silent::Clear, Jid::parse("anna@example.org").unwrap())
         };
-        let event = PendingEvent::new(Arc::new(summary), KEY.1);
+        let event = PendingEvent::new(Arc::new(summary), MARKER);
         assert!(event.summary_at(event.since).text.is_some());
         assert!(event.summary_at(event.since + TEXT_LIFETIME).text.is_none());
     }

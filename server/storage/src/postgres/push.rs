@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use super::pool::PooledConnection;
 use super::statement::Builder;
 use super::{Postgres, get};
-use crate::{AccountId, Error, Push, PushDue, PushRegistration, Timestamp};
+use crate::{AccountId, Error, MarkerKey, Push, PushDue, PushRegistration, Timestamp};
 
 /// The statement that writes markers from four arrays. It locks rows in key order, so that two of them cannot deadlock.
 macro_rules! mark {
@@ -21,10 +21,10 @@ macro_rules! mark {
     };
 }
 
-/// Accounts, devices, times and summaries.
+/// Accounts, keys, times and summaries.
 fn columns(markers: &[PushDue]) -> (Vec<i64>, Vec<i64>, Vec<i64>, Vec<&str>) {
     let rows = markers.iter();
-    rows.map(|due| (due.account.0, due.device, due.at.0, due.summary.as_str()))
+    rows.map(|due| (due.account.0, due.key.0, due.at.0, due.summary.as_str()))
         .collect()
 }
 
@@ -33,10 +33,10 @@ pub(super) fn add(builder: &mut Builder, markers: &[PushDue]) -> Result<(), Erro
     if markers.is_empty() {
         return Ok(());
     }
-    let (accounts, devices, times, summaries) = columns(markers);
+    let (accounts, keys, times, summaries) = columns(markers);
     let placeholders = [
         builder.add(accounts)?,
-        builder.add(devices)?,
+        builder.add(keys)?,
         builder.add(times)?,
         builder.add(summaries)?,
     ];
@@ -148,14 +148,17 @@ impl Push for Postgres {
     }
 
     async fn push_due_set(&self, markers: &[PushDue]) -> Result<(), Error> {
-        let (accounts, devices, times, summaries) = columns(markers);
+        let (accounts, keys, times, summaries) = columns(markers);
         let sql = mark!("$1::bigint[], $2::bigint[], $3::bigint[], $4::text[]");
-        let statement = sqlx::query(sql).bind(accounts).bind(devices);
+        let statement = sqlx::query(sql).bind(accounts).bind(keys);
         let statement = statement.bind(times).bind(summaries);
         self.write(statement).await.map(drop)
     }
 
-    async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error> {
+    async fn push_due_clear(
+        &self,
+        markers: &[(AccountId, MarkerKey, Timestamp)],
+    ) -> Result<(), Error> {
         // A locked row is being replaced by a newer marker. Waiting for it could deadlock with a commit of messages.
         // `LATERAL` forces a lookup for each marker. A join may scan the table, with all deleted rows that a backup still sees.
         let sql = "DELETE FROM push_due WHERE ctid = ANY (ARRAY
@@ -163,10 +166,10 @@ impl Push for Postgres {
                     (SELECT ctid FROM push_due WHERE account = u.account AND device = u.device AND at <= u.at
                      FOR UPDATE SKIP LOCKED) d))";
         let rows = markers.iter();
-        let (accounts, devices, times): (Vec<i64>, Vec<i64>, Vec<i64>) = rows
-            .map(|(account, device, at)| (account.0, *device, at.0))
+        let (accounts, keys, times): (Vec<i64>, Vec<i64>, Vec<i64>) = rows
+            .map(|(account, key, at)| (account.0, key.0, at.0))
             .collect();
-        let statement = sqlx::query(sql).bind(accounts).bind(devices).bind(times);
+        let statement = sqlx::query(sql).bind(accounts).bind(keys).bind(times);
         self.write(statement).await.map(drop)
     }
 
@@ -175,16 +178,16 @@ impl Push for Postgres {
         after: Option<&PushDue>,
         limit: u32,
     ) -> Result<Vec<(PushDue, Option<String>)>, Error> {
-        let (account, device) = PushDue::key(after);
+        let (account, key) = PushDue::page_start(after);
         let sql = "SELECT d.account, d.device, d.at, d.summary, a.localpart || '@' || a.host
                    FROM push_due d LEFT JOIN account a ON a.id = d.account
                    WHERE (d.account, d.device) > ($1, $2) ORDER BY d.account, d.device LIMIT $3";
-        let statement = sqlx::query(sql).bind(account).bind(device);
+        let statement = sqlx::query(sql).bind(account).bind(key);
         let rows = self.all(statement.bind(i64::from(limit))).await?;
         let read = |row| {
             let due = PushDue {
                 account: AccountId(get(row, 0)?),
-                device: get(row, 1)?,
+                key: MarkerKey(get(row, 1)?),
                 at: Timestamp(get(row, 2)?),
                 summary: get(row, 3)?,
             };

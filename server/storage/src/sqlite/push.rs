@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
 use super::{Sqlite, all, execute};
-use crate::{AccountId, Error, Push, PushDue, PushRegistration, Timestamp};
+use crate::{AccountId, Error, MarkerKey, Push, PushDue, PushRegistration, Timestamp};
 
 /// Writes markers in the caller's open transaction. A marker replaces only an older one.
 pub(super) fn mark(connection: &Connection, markers: &[PushDue]) -> Result<(), Error> {
@@ -12,7 +12,7 @@ pub(super) fn mark(connection: &Connection, markers: &[PushDue]) -> Result<(), E
                ON CONFLICT (account, device) DO UPDATE SET at = excluded.at, summary = excluded.summary
                WHERE push_due.at < excluded.at";
     for due in markers {
-        let values = params![due.account.0, due.device, due.at.0, due.summary];
+        let values = params![due.account.0, due.key.0, due.at.0, due.summary];
         execute(connection, sql, values)?;
     }
     Ok(())
@@ -120,12 +120,15 @@ impl Push for Sqlite {
             .await
     }
 
-    async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error> {
+    async fn push_due_clear(
+        &self,
+        markers: &[(AccountId, MarkerKey, Timestamp)],
+    ) -> Result<(), Error> {
         let markers = markers.to_vec();
         let sql = "DELETE FROM push_due WHERE account = ?1 AND device = ?2 AND at <= ?3";
         self.write(move |connection| {
-            for (account, device, at) in &markers {
-                execute(connection, sql, [account.0, *device, at.0])?;
+            for (account, key, at) in &markers {
+                execute(connection, sql, [account.0, key.0, at.0])?;
             }
             Ok(())
         })
@@ -137,15 +140,15 @@ impl Push for Sqlite {
         after: Option<&PushDue>,
         limit: u32,
     ) -> Result<Vec<(PushDue, Option<String>)>, Error> {
-        let (account, device) = PushDue::key(after);
+        let (account, key) = PushDue::page_start(after);
         let sql = "SELECT d.account, d.device, d.at, d.summary, a.localpart || '@' || a.host
                    FROM push_due d LEFT JOIN account a ON a.id = d.account
                    WHERE (d.account, d.device) > (?1, ?2) ORDER BY d.account, d.device LIMIT ?3";
         self.read(move |connection| {
-            all(connection, sql, params![account, device, limit], |row| {
+            all(connection, sql, params![account, key, limit], |row| {
                 let due = PushDue {
                     account: AccountId(row.get(0)?),
-                    device: row.get(1)?,
+                    key: MarkerKey(row.get(1)?),
                     at: Timestamp(row.get(2)?),
                     summary: row.get(3)?,
                 };

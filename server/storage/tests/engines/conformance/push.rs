@@ -9,7 +9,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{PushDue, PushRegistration};
+use eider_storage::{MarkerKey, PushDue, PushRegistration};
 
 use super::*;
 
@@ -24,10 +24,10 @@ pub fn registration(device: i64) -> PushRegistration {
     }
 }
 
-pub fn due(account: AccountId, device: i64, seconds: i64) -> PushDue {
+pub fn due(account: AccountId, key: i64, seconds: i64) -> PushDue {
     PushDue {
         account,
-        device,
+        key: MarkerKey(key),
         at: at_second(seconds),
         summary: format!("event {seconds}"),
     }
@@ -111,11 +111,11 @@ pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
     // The marker of a removed account is still listed, but without an address.
     let rest = s.push_due_list(Some(&first[1].0), 2).await.unwrap();
     assert_eq!(rest, [(due(bob, 1, 1), None)]);
-    // A marker is cleared unless it is newer than the given time, so only the one of device -1, from second 3, stays.
+    // A marker is cleared unless it is newer than the given time, so only the one with key -1, from second 3, stays.
     let done = [
-        (alice, -1, at_second(2)),
-        (alice, 2, at_second(4)),
-        (bob, 1, at_second(9)),
+        (alice, MarkerKey(-1), at_second(2)),
+        (alice, MarkerKey(2), at_second(4)),
+        (bob, MarkerKey(1), at_second(9)),
     ];
     s.push_due_clear(&done).await.unwrap();
     assert_eq!(s.push_due_list(None, 9).await.unwrap(), first[..1]);
