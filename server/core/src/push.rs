@@ -45,7 +45,7 @@ pub use eider_xmpp::payload::visible::{self, has_custom_payload, is_retraction, 
 use eider_xmpp::stanza::Stanza;
 pub use mentions::{MENTIONS_MAX, Mentions, is_unspaced};
 use parking_lot::Mutex;
-use queue::{Added, Key, PendingEvent, Queue};
+use queue::{Added, DeviceKey, PendingEvent, Queue};
 use quick_cache::sync::Cache;
 pub use registered::Registered;
 pub use room_list::NS;
@@ -101,7 +101,7 @@ pub struct Push {
     /// The chats for which each device may still show a notification.
     shown: ShownChats,
     /// The badge that each device was last sent.
-    badges: Cache<Key, u32>,
+    badges: Cache<DeviceKey, u32>,
     /// Each account's cached unread total, so that a badge usually needs no query.
     tallies: Tallies,
     /// The push services that are contacted without an app server, such as APNs and FCM.
@@ -245,7 +245,11 @@ impl Push {
                 let mut queue = self.queue.lock();
                 for device in &wake.devices {
                     let marker = self.marker_key(*device, &wake.summary);
-                    queue.withdraw((wake.id, *device), marker, Timestamp(wake.summary.at));
+                    queue.withdraw(
+                        DeviceKey::new(wake.id, *device),
+                        marker,
+                        Timestamp(wake.summary.at),
+                    );
                 }
             }
             None => {}
@@ -283,7 +287,7 @@ impl Push {
         self.count_event(wake);
         let summary = &wake.summary;
         for device in &wake.devices {
-            let key = (wake.id, *device);
+            let key = DeviceKey::new(wake.id, *device);
             if summary.message.is_retraction {
                 self.queue.lock().forget_text(key, &summary.sender);
             }
@@ -301,7 +305,7 @@ impl Push {
     fn add_event(
         self: &Arc<Self>,
         account: &BareJid,
-        key: Key,
+        key: DeviceKey,
         event: PendingEvent,
         is_marked: bool,
     ) {

@@ -11,8 +11,7 @@
 //!
 //! A marker is a `PushDue`, identified by its account and a *marker key*. The key is a hash of the device's id and the kind of
 //! event, so that a device has one marker for each chat, for example. The id itself is stored in the marker's summary. Version
-//! 0.2 expects a single marker whose key is the device's id, so that form is written until all members have been upgraded. The
-//! type `Key` is something else: an account and a device's id.
+//! 0.2 expects a single marker whose key is the device's id, so that form is written until all members have been upgraded.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +28,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::Push;
-use super::queue::{Key, PendingEvent};
+use super::queue::{DeviceKey, PendingEvent};
 use super::select::Wake;
 use super::summary::{Silent, Summary};
 use crate::peers::FeatureLevel;
@@ -40,7 +39,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const PAGE: usize = 1_000;
 
 /// The marker with the key `marker` for a device's event.
-pub(super) fn build((account, device): Key, marker: MarkerKey, summary: &Summary) -> PushDue {
+pub(super) fn build(
+    DeviceKey { account, device }: DeviceKey,
+    marker: MarkerKey,
+    summary: &Summary,
+) -> PushDue {
     let mut stored = summary.for_marker();
     stored["device"] = device.into();
     PushDue {
@@ -53,7 +56,7 @@ pub(super) fn build((account, device): Key, marker: MarkerKey, summary: &Summary
 
 /// The device and the event of a marker. Its message may have been read or retracted since the marker was written, so the event
 /// is flagged as `may_be_stale`.
-fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
+fn parse(marker: &PushDue) -> Option<(DeviceKey, PendingEvent)> {
     let stored: Value = serde_json::from_str(&marker.summary).ok()?;
     // A marker from version 0.2 has no device in its summary, because its key is the device's id.
     let device = stored["device"].as_i64().unwrap_or(marker.key.0);
@@ -64,7 +67,7 @@ fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
         may_be_stale: true,
         ..PendingEvent::new(Arc::new(summary), marker.key)
     };
-    Some(((marker.account, device), event))
+    Some((DeviceKey::new(marker.account, device), event))
 }
 
 impl Push {
@@ -73,7 +76,7 @@ impl Push {
     pub(super) fn markers(&self, wake: &Wake) -> Vec<PushDue> {
         let marker = |device: &i64| {
             let marker = self.marker_key(*device, &wake.summary);
-            build((wake.id, *device), marker, &wake.summary)
+            build(DeviceKey::new(wake.id, *device), marker, &wake.summary)
         };
         let marked = wake.devices.iter().filter(|_| !wake.summary.clears());
         marked.map(marker).collect()

@@ -10,7 +10,7 @@
 //!
 //! A *marker* is a database row from which an event is restored after a restart or a failover. It is identified by the account
 //! and a *marker key*. Events that replace each other have the same marker key, so a device has
-//! one marker for each chat, for example. The type `Key` is something else, and identifies a device.
+//! one marker for each chat, for example.
 //!
 //! The queue collects the markers to write, and those to delete because no event needs them any more. A periodic flush in
 //! `markers.rs` takes both sets and carries them out. A marker has the time of its event, and a deletion names a time too, so
@@ -46,8 +46,17 @@ const SILENT_DELAY: Duration = Duration::from_secs(10);
 /// How long a waiting event's own copy of the text is used.
 const TEXT_LIFETIME: Duration = Duration::from_secs(60);
 
-/// An account and the id of one of its devices.
-pub(super) type Key = (AccountId, i64);
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct DeviceKey {
+    pub account: AccountId,
+    pub device: i64,
+}
+
+impl DeviceKey {
+    pub const fn new(account: AccountId, device: i64) -> DeviceKey {
+        DeviceKey { account, device }
+    }
+}
 
 /// An event that a device has not been notified of.
 #[derive(Clone)]
@@ -219,10 +228,10 @@ pub(super) enum Added {
 /// The waiting devices of one member.
 #[derive(Default)]
 pub(super) struct Queue {
-    waiting: HashMap<Key, WaitingDevice>,
+    waiting: HashMap<DeviceKey, WaitingDevice>,
     event_count: usize,
     /// The markers that must be written, each as its device and the marker's key.
-    markers_to_write: HashSet<(Key, MarkerKey)>,
+    markers_to_write: HashSet<(DeviceKey, MarkerKey)>,
     /// The markers that must be deleted, by account and marker key, each with a time. A stored marker that is newer stays.
     markers_to_delete: HashMap<(AccountId, MarkerKey), Timestamp>,
 }
@@ -233,7 +242,7 @@ impl Queue {
     }
 
     /// Adds an event. `is_marked` is whether its marker is already in the database. If not, it is scheduled to be written.
-    pub fn add(&mut self, key: Key, event: PendingEvent, is_marked: bool) -> Added {
+    pub fn add(&mut self, key: DeviceKey, event: PendingEvent, is_marked: bool) -> Added {
         let is_full = self.waiting.len() >= DEVICES_MAX;
         let (waiting, added) = match self.waiting.entry(key) {
             Entry::Occupied(known) => (known.into_mut(), Added::Merged),
@@ -267,7 +276,7 @@ impl Queue {
     }
 
     /// Changes a device's events, and schedules the removal of the markers that none of them needs any more.
-    fn modify(&mut self, key: Key, change: impl FnOnce(&mut Events)) {
+    fn modify(&mut self, key: DeviceKey, change: impl FnOnce(&mut Events)) {
         let Some(waiting) = self.waiting.get_mut(&key) else {
             return;
         };
@@ -280,12 +289,12 @@ impl Queue {
             .stored_markers
             .extract_if(|marker, _| !needed.contains(marker))
         {
-            keep_newest(&mut self.markers_to_delete, (key.0, marker), at);
+            keep_newest(&mut self.markers_to_delete, (key.account, marker), at);
         }
     }
 
     /// Removes an event that needs no more work, unless a newer one has replaced it.
-    pub fn settle(&mut self, key: Key, event: &PendingEvent) {
+    pub fn settle(&mut self, key: DeviceKey, event: &PendingEvent) {
         self.modify(key, |events| {
             events.call.take_if(|call| call.is(event));
             events.chats.retain(|chat| !chat.is(event));
@@ -304,7 +313,7 @@ impl Queue {
     }
 
     /// Removes an event that another member has taken over. Its marker is not deleted, because that member still needs it.
-    pub fn hand_over(&mut self, key: Key, event: &PendingEvent) {
+    pub fn hand_over(&mut self, key: DeviceKey, event: &PendingEvent) {
         if let Some(waiting) = self.waiting.get_mut(&key) {
             waiting.stored_markers.remove(&event.marker);
         }
@@ -312,7 +321,7 @@ impl Queue {
     }
 
     /// Records that the message of the event that waits for a chat may have been read or retracted.
-    pub fn mark_stale(&mut self, key: Key, chat: &Jid) {
+    pub fn mark_stale(&mut self, key: DeviceKey, chat: &Jid) {
         if let Some(waiting) = self.waiting.get(&key) {
             // The device's task is not woken, because that would end its pause after a failure.
             waiting.events.send_if_modified(|events| {
@@ -325,7 +334,7 @@ impl Queue {
     }
 
     /// Removes the text from the event that waits for a chat, because it may be that of a retracted message.
-    pub fn forget_text(&mut self, key: Key, chat: &Jid) {
+    pub fn forget_text(&mut self, key: DeviceKey, chat: &Jid) {
         if let Some(waiting) = self.waiting.get(&key) {
             waiting.events.send_modify(|events| {
                 for event in events.chats.iter_mut().filter(|event| event.is_in(chat)) {
@@ -338,7 +347,7 @@ impl Queue {
     }
 
     /// Removes a device if no event waits for it, and returns true in that case.
-    pub fn finish(&mut self, key: Key) -> bool {
+    pub fn finish(&mut self, key: DeviceKey) -> bool {
         let waiting = self.waiting.get(&key);
         if waiting.is_some_and(|device| device.events.borrow().first().is_some()) {
             return false;
@@ -349,20 +358,20 @@ impl Queue {
 
     /// Whether the event of a marker that was read from the database must not be queued again. That is so if it, or a newer event
     /// with the same marker key, is waiting here, or has been handled and its marker is about to be deleted.
-    pub fn knows(&self, key: Key, marker: &PushDue) -> bool {
+    pub fn knows(&self, key: DeviceKey, marker: &PushDue) -> bool {
         let waiting = self.waiting.get(&key);
         let waiting = waiting.and_then(|waiting| waiting.stored_markers.get(&marker.key));
         // `None` sorts before any time, so an unknown key yields false.
-        waiting.max(self.markers_to_delete.get(&(key.0, marker.key))) >= Some(&marker.at)
+        waiting.max(self.markers_to_delete.get(&(key.account, marker.key))) >= Some(&marker.at)
     }
 
     /// Schedules the deletion of a marker that was written in advance, for an event at the time `at` that is not queued after
     /// all. If a queued event has the same marker key, the marker is deleted only once that event no longer needs it.
-    pub fn withdraw(&mut self, key: Key, marker: MarkerKey, at: Timestamp) {
+    pub fn withdraw(&mut self, key: DeviceKey, marker: MarkerKey, at: Timestamp) {
         let waiting = self.waiting.get_mut(&key);
         match waiting.filter(|waiting| waiting.stored_markers.contains_key(&marker)) {
             Some(waiting) => keep_newest(&mut waiting.stored_markers, marker, at),
-            None => self.clear_later(key.0, marker, at),
+            None => self.clear_later(key.account, marker, at),
         }
     }
 
@@ -372,14 +381,14 @@ impl Queue {
     }
 
     /// Schedules writing a marker, if an event still needs it then.
-    pub fn mark_later(&mut self, key: Key, marker: MarkerKey) {
+    pub fn mark_later(&mut self, key: DeviceKey, marker: MarkerKey) {
         self.markers_to_write.insert((key, marker));
     }
 
     /// Takes the markers that must be written, each with its device. Those whose events have left the queue are dropped.
-    pub fn take_to_write(&mut self) -> Vec<(Key, PushDue)> {
+    pub fn take_to_write(&mut self) -> Vec<(DeviceKey, PushDue)> {
         let to_write = std::mem::take(&mut self.markers_to_write);
-        let build = |(key, marker): (Key, MarkerKey)| {
+        let build = |(key, marker): (DeviceKey, MarkerKey)| {
             let events = self.waiting.get(&key)?.events.borrow();
             // While version 0.2 is in the cluster, all events of a device have the same marker key, but the marker can describe
             // only one of them. A visible event is preferred, and then the newest.
@@ -409,7 +418,7 @@ mod tests {
     use super::*;
     use crate::push::summary::Silent;
 
-    const KEY: Key = (AccountId(1), 7);
+    const KEY: DeviceKey = DeviceKey::new(AccountId(1), 7);
     const MARKER: MarkerKey = MarkerKey(7);
 
     fn event(kind: Visible, at: i64) -> PendingEvent {
@@ -444,7 +453,7 @@ mod tests {
         queue.hand_over(KEY, &chats[1]);
         assert_eq!(
             queue.take_to_delete(),
-            [(KEY.0, MarkerKey(1), Timestamp(1))]
+            [(KEY.account, MarkerKey(1), Timestamp(1))]
         );
         assert_eq!(queue.event_count, 18);
     }
@@ -469,7 +478,10 @@ mod tests {
             queue.settle(KEY, &first);
         }
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(1_000))]);
+        assert_eq!(
+            queue.take_to_delete(),
+            [(KEY.account, MARKER, Timestamp(1_000))]
+        );
     }
 
     #[test]
@@ -480,18 +492,24 @@ mod tests {
         assert!(queue.take_to_delete().is_empty());
         queue.settle(KEY, &event);
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(2))]);
+        assert_eq!(
+            queue.take_to_delete(),
+            [(KEY.account, MARKER, Timestamp(2))]
+        );
         queue.withdraw(KEY, MARKER, Timestamp(3));
-        assert_eq!(queue.take_to_delete(), [(KEY.0, MARKER, Timestamp(3))]);
+        assert_eq!(
+            queue.take_to_delete(),
+            [(KEY.account, MARKER, Timestamp(3))]
+        );
     }
 
     #[test]
     fn the_number_of_waiting_devices_is_limited() {
         let (mut queue, event) = (Queue::default(), event(Visible::Message, 1));
         for device in 0..DEVICES_MAX as i64 {
-            queue.add((KEY.0, device), event.clone(), true);
+            queue.add(DeviceKey::new(KEY.account, device), event.clone(), true);
         }
-        let refused = queue.add((KEY.0, -1), event.clone(), true);
+        let refused = queue.add(DeviceKey::new(KEY.account, -1), event.clone(), true);
         assert!(matches!(refused, Added::Full));
         assert!(matches!(queue.add(KEY, event, true), Added::Merged));
     }

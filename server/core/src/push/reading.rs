@@ -16,6 +16,7 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 
 use super::Push;
+use super::queue::DeviceKey;
 use super::select::Wake;
 use super::summary::{Silent, Summary};
 use crate::account::cache::CachedAccount;
@@ -141,7 +142,8 @@ impl Push {
         for device in account.push.iter().flat_map(|devices| &devices.all) {
             // `shown` tracks which chats each device shows a notification for. The reading device clears its own, so record that.
             if client.resource() == Some(device.resource.as_str()) {
-                self.shown.set_cleared((account.id, device.id), chat, true);
+                self.shown
+                    .set_cleared(DeviceKey::new(account.id, device.id), chat, true);
             }
         }
         // Select every device that accepts silent notifications. When the event is queued, those that show nothing for this
@@ -157,7 +159,9 @@ impl Push {
     pub(super) fn note_changed(self: &Arc<Self>, account: &CachedAccount, chat: &Jid) {
         for device in account.push.iter().flat_map(|devices| &devices.all) {
             // Have a queued notification for this chat checked against the conversation list before it is sent.
-            self.queue.lock().mark_stale((account.id, device.id), chat);
+            self.queue
+                .lock()
+                .mark_stale(DeviceKey::new(account.id, device.id), chat);
         }
         if let Some(wake) = self.badge_wake(account, chat) {
             self.wake(&wake, false);

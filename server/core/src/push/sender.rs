@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Push;
 use super::app_server::Outcome;
 use super::devices::Device;
-use super::queue::{Events, Key, PendingEvent};
+use super::queue::{DeviceKey, Events, PendingEvent};
 use super::summary::Summary;
 use crate::account::cache::CachedAccount;
 use crate::sessions::SessionHandle;
@@ -56,8 +56,7 @@ enum Step {
 pub(super) struct Sender {
     pub push: Arc<Push>,
     pub account: BareJid,
-    /// The ids of the account and the device.
-    pub key: Key,
+    pub key: DeviceKey,
     pub events: watch::Receiver<Events>,
     /// The device's last known session. It shows what the client acknowledged even after it has ended.
     pub session: Option<Arc<SessionHandle>>,
@@ -79,7 +78,7 @@ impl Sender {
             // the event's *marker*, the database row from which an unsent notification is recovered after a crash.
             let has_moved =
                 self.push
-                    .forward(&self.account, &[self.key.1], &pending.summary, false);
+                    .forward(&self.account, &[self.key.device], &pending.summary, false);
             if has_moved {
                 self.push.queue.lock().hand_over(self.key, &pending);
                 continue;
@@ -127,14 +126,15 @@ impl Sender {
             return Step::Failed;
         };
         // The id differs if the account was removed and created again.
-        let Some(account) = account.filter(|account| account.id == self.key.0 && !account.disabled)
+        let Some(account) =
+            account.filter(|account| account.id == self.key.account && !account.disabled)
         else {
             return Step::Settled;
         };
         let device = account
             .push
             .as_ref()
-            .and_then(|all| all.find(self.key.1))
+            .and_then(|all| all.find(self.key.device))
             .cloned();
         let Some(device) = device.filter(|_| self.push.is_enabled(&self.account)) else {
             return Step::Settled;
@@ -270,7 +270,7 @@ impl Sender {
                 self.push.shown.add(self.key, event);
             }
         }
-        let (push, owner) = (&self.push, (&self.account, self.key.0));
+        let (push, owner) = (&self.push, (&self.account, self.key.account));
         let outcome = tokio::select! {
             outcome = push.publish(owner, device, &summary) => outcome,
             // This event is sent again after the more urgent one.

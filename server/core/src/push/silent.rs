@@ -18,7 +18,7 @@ use foldhash::fast::FixedState;
 use quick_cache::sync::Cache;
 
 use super::Push;
-use super::queue::Key;
+use super::queue::DeviceKey;
 use super::select::Wake;
 use super::summary::{MessageDetails, Silent, Summary};
 use crate::account::cache::CachedAccount;
@@ -47,7 +47,7 @@ impl ShownChats {
         ShownChats(Cache::new(SHOWN_MAX))
     }
 
-    fn entry(device: Key, chat: &Jid) -> u64 {
+    fn entry(device: DeviceKey, chat: &Jid) -> u64 {
         FixedState::default().hash_one((device, chat.bare_str()))
     }
 
@@ -58,7 +58,7 @@ impl ShownChats {
     }
 
     /// Records a notification.
-    pub fn add(&self, device: Key, summary: &Summary) {
+    pub fn add(&self, device: DeviceKey, summary: &Summary) {
         let shown = LastNotification {
             message: ShownChats::message(summary),
             is_cleared: false,
@@ -79,7 +79,7 @@ impl ShownChats {
     }
 
     /// Records that the push service has accepted the chat's last notification.
-    pub fn confirm(&self, device: Key, summary: &Summary, shows_text: bool) {
+    pub fn confirm(&self, device: DeviceKey, summary: &Summary, shows_text: bool) {
         let entry = ShownChats::entry(device, &summary.sender);
         if let Some(old) = self.0.get(&entry) {
             let wording = ShownChats::wording(summary, shows_text);
@@ -88,7 +88,7 @@ impl ShownChats {
     }
 
     /// Whether the device is known to show just what this correction would make it show.
-    pub fn is_repeated_by(&self, device: Key, edit: &Summary, shows_text: bool) -> bool {
+    pub fn is_repeated_by(&self, device: DeviceKey, edit: &Summary, shows_text: bool) -> bool {
         let shown = self.0.get(&ShownChats::entry(device, &edit.sender));
         let wording = shown.and_then(|one| one.wording);
         wording.is_some()
@@ -97,7 +97,7 @@ impl ShownChats {
     }
 
     /// Records whether a notification has been cleared, and returns whether one was shown until now.
-    pub fn set_cleared(&self, device: Key, chat: &Jid, is_cleared: bool) -> bool {
+    pub fn set_cleared(&self, device: DeviceKey, chat: &Jid, is_cleared: bool) -> bool {
         let entry = ShownChats::entry(device, chat);
         let Some(old) = self.0.get(&entry) else {
             return false;
@@ -107,7 +107,7 @@ impl ShownChats {
     }
 
     /// Whether a correction is known to concern a message that the device does not show.
-    pub fn lacks_original(&self, device: Key, edit: &Summary) -> bool {
+    pub fn lacks_original(&self, device: DeviceKey, edit: &Summary) -> bool {
         let shown = self.0.get(&ShownChats::entry(device, &edit.sender));
         shown.is_some_and(|one| one.is_cleared || one.message != ShownChats::message(edit))
     }
@@ -179,7 +179,7 @@ mod tests {
 
     use super::*;
 
-    const KEY: Key = (AccountId(1), 7);
+    const KEY: DeviceKey = DeviceKey::new(AccountId(1), 7);
 
     fn version(text: &str) -> Summary {
         Summary {

@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout};
 use super::Push;
 use super::devices::Device;
 use super::mentions::Mentions;
-use super::queue::PendingEvent;
+use super::queue::{DeviceKey, PendingEvent};
 use super::select::{RoomPushContext, Wake};
 use super::summary::{Silent, Summary};
 use super::tallies::Tally;
@@ -183,7 +183,7 @@ impl Push {
         device: &Device,
         sent: &Summary,
     ) {
-        let key = (account.id, device.id);
+        let key = DeviceKey::new(account.id, device.id);
         if let Some(badge) = sent.message.badge {
             self.badges.insert(key, badge);
         } else if sent.silent.is_none()
@@ -238,7 +238,7 @@ impl Push {
         if is_alert && states.is_muted(summary.sender.bare_str(), clock::timestamp()) {
             return None;
         }
-        let key = (account.id, device.id);
+        let key = DeviceKey::new(account.id, device.id);
         // A correction in a room can go to thousands of devices, and reading a list for each would cost too much. `shown` decides
         // instead: a device is skipped if it is known not to show the message that is being corrected.
         let is_room_edit = summary.message.is_edit && summary.is_group;
@@ -329,8 +329,11 @@ impl Push {
         if summary.clears() && !summary.message.is_retraction {
             // The read marker covers only a part of the chat, so the notification stays. It was recorded as cleared when this
             // event was queued, which is undone here.
-            self.shown
-                .set_cleared((account.id, device.id), &summary.sender, false);
+            self.shown.set_cleared(
+                DeviceKey::new(account.id, device.id),
+                &summary.sender,
+                false,
+            );
             return None;
         }
         // This device's notifications only make the app connect, so it does not matter which message they are about.
