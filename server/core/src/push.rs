@@ -95,8 +95,7 @@ pub struct Push {
     badge_waiters: Semaphore,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,
-    /// Serialise the updates of an account's *omitted rooms*: those that an app has muted by leaving them out of the room list in
-    /// its push registration. The account's id selects the lock.
+    /// Serialise the updates of an account's omitted rooms. The account's id selects the lock.
     list_locks: [tokio::sync::Mutex<()>; 16],
     /// The chats for which each device may still show a notification.
     shown: ShownChats,
@@ -178,8 +177,6 @@ impl Push {
     /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether the wake's
     /// markers have been committed. If not, a later flush writes them.
     pub fn wake(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
-        // A device is *undecided* if only its app can tell whether to alert the user, for example for a custom payload or an
-        // ambiguous mention. It gets a silent notification, which makes the app connect.
         if let Some(silent) = wake.for_undecided() {
             self.wake(&silent, false);
         }

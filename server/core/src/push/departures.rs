@@ -1,13 +1,12 @@
 //! Recognises that a user leaves a room on purpose, or returns. A user usually keeps the room affiliation after leaving, so that
 //! does not show whether the room's messages are still wanted.
 //!
-//! Each account therefore has a list of *left* rooms, which `states` (`conversations/state.rs`) stores, and which push
+//! Each account therefore has a list of left rooms, which `states` (`conversations/state.rs`) stores, and which push
 //! notifications, the unread badge and the conversation list consult. A room is added when the user leaves it, removes its
 //! bookmark, declines an invitation or ends a subscription. It is removed when the user joins again.
 //!
-//! A *device* is a client with a push registration. Its app can also mute a room by *omitting* it from the room list in that
-//! registration. If the device was not in the room at that time, the next join unmutes the room. Otherwise only a join after
-//! leaving does, because apps also rejoin their muted rooms at each login.
+//! If a device has omitted a room while it was not in it, the next join unmutes the room. Otherwise only a join after leaving
+//! does, because apps also rejoin their muted rooms at each login.
 //!
 //! A session joins a room by sending it directed presence, so `has_directed(room)` means that the session is in the room.
 

@@ -32,8 +32,7 @@ pub struct Device {
     pub(super) settings: Enable,
     /// Set if its notifications do not go through an app server.
     pub(super) direct: Option<Box<Target>>,
-    /// The rooms that its app has muted by *omitting* them. Some apps list the rooms that should notify in their registration,
-    /// and mute a room by leaving it out.
+    /// The rooms that its app has muted by leaving them out of its registration.
     pub(super) omitted: Omitted,
     pub(super) enabled_at: Timestamp,
     /// How many notifications in a row its app server has refused.

@@ -1,17 +1,10 @@
-//! Writes and deletes *markers*: the database rows that record which devices still need a push notification. They are read after
-//! a restart, or when an account moves to this cluster member.
-//!
-//! An *event* is something that a device must be notified of, and a `Summary` describes it. A `Wake` is an event with the devices
-//! of one account that want it. Besides messages and calls there are *silent* events, which show nothing: `Clear` removes the
-//! notification of a chat, `Resume` makes the app connect, and `Badge` updates its unread count.
+//! Writes and deletes markers, and reads them after a restart, or when an account moves to this member.
 //!
 //! A stored message's markers are written in the same commit as the message. The markers of other events are written here, if the
-//! event is still queued at the next periodic *flush*. The in-memory queue of events (`queue.rs`) does no I/O. It only collects
-//! the markers to write, and those to delete because no event needs them any more, and the flush carries that out.
+//! event is still queued at the next periodic flush.
 //!
-//! A marker is a `PushDue`, identified by its account and a *marker key*. The key is a hash of the device's id and the kind of
-//! event, so that a device has one marker for each chat, for example. The id itself is stored in the marker's summary. Version
-//! 0.2 expects a single marker whose key is the device's id, so that form is written until all members have been upgraded.
+//! A marker's key is a hash, so the device's id is stored in its summary. Version 0.2 expects a single marker whose key is the
+//! device's id, so that form is written until all members have been upgraded.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Builds the notification that an *app server* gets (XEP-0357). That is the app vendor's service, which passes it on to the
-//! phone.
+//! Builds the notification that an app server gets (XEP-0357).
 //!
 //! The app server must not learn the sender or the text. If the device has registered a key (Tigase's extension, which the app
 //! Siskin uses), they are sent as encrypted JSON. Otherwise the notification is a data form that has only a placeholder.

@@ -1,16 +1,10 @@
 //! The in-memory queue of pending push notifications. It does no I/O.
 //!
-//! An *event* is something that a device must be notified of, and its `Summary` describes it. Messages and calls are shown to the
-//! user. *Silent* events are not: they make the app connect (*resume*), remove a chat's notification (*clear*), or update the
-//! unread count on the app's icon (*badge*). For each device, the queue keeps the newest call, the newest event of each chat, and
-//! a few silent events. Memory therefore depends on the number of chats, and not on how long a push service is down.
+//! For each device, the queue keeps the newest call, the newest event of each chat, and a few silent events. Memory therefore
+//! depends on the number of chats, and not on how long a push service is down.
 //!
 //! Each waiting device has a task (`sender.rs`), which sees the device's `Events` through a watch channel. It handles the first
 //! event, calls `settle` to remove it, and calls `finish` when none is left.
-//!
-//! A *marker* is a database row from which an event is restored after a restart or a failover. It is identified by the account
-//! and a *marker key*. Events that replace each other have the same marker key, so a device has
-//! one marker for each chat, for example.
 //!
 //! The queue collects the markers to write, and those to delete because no event needs them any more. A periodic flush in
 //! `markers.rs` takes both sets and carries them out. A marker has the time of its event, and a deletion names a time too, so

@@ -1,10 +1,4 @@
 //! Learns what a user reads and changes in her conversations, so that her devices' notifications and badges follow.
-//!
-//! A *badge* is the unread count on the app's icon, and an account's *tally* caches the unread counts of its chats. A *marker*
-//! here is a client's report that it has read a chat. An *unread mark* is set by the user, to make a chat appear unread.
-//!
-//! A `Wake` is an event with the devices that want it. `self.wake(&wake, false)` queues it for them; `false` means that the
-//! pending notification is not recorded in the database yet.
 
 use std::sync::Arc;
 

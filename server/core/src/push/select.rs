@@ -1,8 +1,7 @@
 //! Selects the devices of an account that want to be notified of a stanza. It does no I/O. Whether a device has to be woken
 //! is decided later, by `sender.rs`.
 //!
-//! A session joins a room by sending it directed presence, so `directed()` includes its addresses in rooms. A device's *Tigase
-//! filter* (`settings.rooms`) is the list of rooms in its push registration, each with a rule for when to notify.
+//! A session joins a room by sending it directed presence, so `directed()` includes its addresses in rooms.
 
 use std::sync::Arc;
 

@@ -1,12 +1,6 @@
 //! The task that handles one device's pending events. It decides whether the device needs a push notification, sends it, and
 //! retries.
 //!
-//! An *event* is something that the device should learn of, such as a message, a call or a new *badge* (the unread count on the
-//! app's icon). It is *settled*, and leaves the queue, once it has been sent or needs no notification.
-//!
-//! A *silent* event has nothing to show. It makes the app connect, changes the badge, or *clears* a chat: it lets the app
-//! remove its notification for that chat. Calls are handled first, and interrupt the work on any other event.
-//!
 //! A device that receives a stanza over its XMPP connection needs no notification for it. The session does not report single
 //! stanzas, but only two times: when it queued the newest stanza that the client has acknowledged, and when it queued the
 //! oldest unacknowledged one. Whether an event's stanza has arrived is inferred from these times.
@@ -74,8 +68,7 @@ impl Sender {
                 }
                 continue;
             };
-            // If the account has moved to another cluster member, that member takes over the event. `false` tells it to write
-            // the event's *marker*, the database row from which an unsent notification is recovered after a crash.
+            // If the account has moved to another cluster member, that member takes over the event.
             let has_moved =
                 self.push
                     .forward(&self.account, &[self.key.device], &pending.summary, false);

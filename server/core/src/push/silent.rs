@@ -2,9 +2,6 @@
 //! notification for a chat, or update its unread count. A device that `always_alerts`, such as a browser, shows something for
 //! every notification, so `Wake::silent` leaves it out.
 //!
-//! A `Wake` is an event together with the devices of one account that are to be notified of it, and a `Summary` describes the
-//! event. The summary's `sender` identifies the chat.
-//!
 //! `ShownChats` remembers the visible notifications that were sent, in order to avoid useless later ones. A device is asked to
 //! remove a notification only if one is recorded as shown. And the correction of a room's message is not sent to a device that is
 //! known not to show the original.

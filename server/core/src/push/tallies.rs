@@ -2,9 +2,6 @@
 //!
 //! An account's home sees an event for each message that counts, and adds it to the total. Anything else that may change the total
 //! discards it. Changes that the home does not see, such as the expiry of old messages, take effect when the total expires.
-//!
-//! The *total* is the unread count that the app's icon shows as its *badge*. A *tally* is one account's cached total, with the
-//! count of each chat. The *home* is the cluster member that serves the account.
 
 use std::hash::BuildHasher as _;
 use std::sync::{Arc, Weak};

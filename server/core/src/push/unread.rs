@@ -1,18 +1,8 @@
-//! Brings a push notification up to date just before it is sent, and adds the *badge*: the unread count on the app's icon.
+//! Brings a push notification up to date just before it is sent, and adds the badge.
 //!
-//! The account's *conversation list* is computed from the archive, and tells what is unread in each chat. A notification must
-//! agree with it: a chat that has been read causes none, any other shows its newest unread message, and the badge is the list's
-//! total. Reading the list needs the database, so it is read only for an event that may be out of date, or if the total is not
-//! cached.
-//!
-//! A `Summary` describes an event, and a `Wake` adds the devices that want it. An event is either visible, such as a message or a
-//! call, or silent. `Silent::Clear` lets the app remove a chat's notification after a read marker or a retraction, and
-//! `Summary::clears` tests for it. `Silent::Badge` means that the total may have changed. `Silent::Resume` asks the app to
-//! connect. Only *direct* devices, whose notifications do not go through an app server, can get a badge.
-//!
-//! `count_event` runs when an event is queued, and `up_to_date` before it is sent to a device. They use three caches:
-//! `self.tallies` has each account's current total (its *tally*), `self.badges` the number that each device was last sent, and
-//! `self.shown` the notification that each device may still show for a chat.
+//! A notification must agree with the conversation list: a chat that has been read causes none, any other shows its newest unread
+//! message, and the badge is the list's total. Reading the list needs the database, so it is read only for an event that may be
+//! out of date, or if the total is not cached.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,7 +87,7 @@ impl Push {
         service.is_some_and(|service| service.includes(detail))
     }
 
-    /// Updates an account's cached total for an event that has arrived at its home, the cluster member that serves the account.
+    /// Updates an account's cached total for an event that has arrived at its home.
     /// Queues a separate badge event if this event will not carry the new total itself.
     pub(super) fn count_event(self: &Arc<Self>, wake: &Wake) {
         let summary = &*wake.summary;

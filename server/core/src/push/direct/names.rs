@@ -1,13 +1,4 @@
-//! Looks up the names that a direct notification shows: the name of the chat, and in a group chat that of the message's author. A
-//! *direct* notification is one that Eider itself sends to a push service such as APNs or FCM.
-//!
-//! A `Summary` describes the event. The bare JID of its `sender` identifies the chat: a person or a room. In a room, the resource
-//! of `sender` is the occupant's nickname. For a group chat message (`is_group`), `message.author` is the account that wrote it,
-//! unless the room keeps that secret.
-//!
-//! One query returns a `StoredName` for the chat and one for the author. It has the candidates for that address: the name in the
-//! recipient's roster, the name in a person's profile, or a room's configuration. `names::choose` then picks the one that the
-//! recipient may see.
+//! Looks up the names that a direct notification shows: the name of the chat, and in a group chat that of the message's author.
 
 use std::sync::Arc;
 

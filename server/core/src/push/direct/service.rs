@@ -42,8 +42,7 @@ enum Protocol {
 
 pub(super) struct Service {
     pub settings: PushService,
-    /// The key for hashing a chat into its *tag*, by which a notification replaces the chat's earlier one. The tag then does not
-    /// reveal the chat.
+    /// The key for hashing a chat into its tag, so that the tag does not reveal the chat.
     pub tag_key: hmac::Key,
     pub lookups: Lookups,
     protocol: Protocol,
