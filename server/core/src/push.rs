@@ -41,7 +41,7 @@ use eider_base::{fault, tasks};
 use eider_config::{ConfigWatch, Feature};
 use eider_storage::{AccountId, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
-pub use eider_xmpp::payload::visible::{self, has_custom_payload, is_retraction, visible};
+use eider_xmpp::payload::visible::visible;
 use eider_xmpp::stanza::Stanza;
 pub use mentions::{MENTIONS_MAX, Mentions, is_unspaced};
 use parking_lot::Mutex;

@@ -11,13 +11,13 @@ use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::PrivacyList;
-use eider_core::push::visible;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_core::sessions::outlet::Batch;
 use eider_storage::Error;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::payload::hints;
+use eider_xmpp::payload::visible::visible;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 
 use crate::read_position::DeliveryState;

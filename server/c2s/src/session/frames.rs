@@ -24,7 +24,7 @@ use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
 use eider_xmpp::framing::Frame;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::hints::is_only_marker;
+use eider_xmpp::payload::visible::is_only_marker;
 use eider_xmpp::stanza::Stanza;
 use tokio::time::Instant;
 

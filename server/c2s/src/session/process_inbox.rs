@@ -17,7 +17,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use eider_base::clock;
-use eider_xmpp::payload::hints::is_only_chat_state;
+use eider_xmpp::payload::visible::is_only_chat_state;
 use eider_xmpp::stanza::Kind;
 
 use super::{Progress, Session, SessionEnd};

@@ -14,6 +14,7 @@ use std::collections::{HashMap, HashSet};
 use eider_storage::{AccountId, ArchivePage, ArchivedRow, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::visible::{has_custom_payload, is_retraction, visible};
 use eider_xmpp::payload::{retraction, stanza_id};
 use eider_xmpp::stanza::Stanza;
 
@@ -21,7 +22,6 @@ use super::UNREAD_MAX;
 use super::cache::Summary;
 use super::update::Room;
 use crate::messages::stanza_ids::StanzaIds;
-use crate::push::visible::{has_custom_payload, is_retraction, visible};
 
 /// The size of a scan's first window. Each further window is larger, up to [`WINDOW_ROWS_MAX`].
 const WINDOW_ROWS_MIN: u32 = 3;

@@ -7,10 +7,9 @@ use eider_storage::{
 };
 use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
+use eider_xmpp::payload::visible::{is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
-
-use crate::push::{is_retraction, visible};
 
 /// The most rows that are read for one page.
 const SCANNED_ROWS_MAX: usize = 10_000;

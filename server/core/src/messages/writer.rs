@@ -29,7 +29,7 @@ use eider_storage::{
     AccountId, Commit, CommitError, NewMessage, OutboxRow, PosRange, Position, Storage, Unknown,
     Watermark,
 };
-use eider_xmpp::payload::hints::is_only_marker;
+use eider_xmpp::payload::visible::is_only_marker;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::Instant;

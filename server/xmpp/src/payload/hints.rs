@@ -2,7 +2,7 @@
 
 use crate::ns;
 use crate::payload::carbons;
-pub use crate::payload::visible::{is_only_chat_state, is_only_marker};
+use crate::payload::visible::is_only_chat_state;
 use crate::stanza::{MessageType, Stanza};
 
 /// Whether the sender asks that the message is not stored at all (XEP-0334 §4.2).
