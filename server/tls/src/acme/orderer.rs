@@ -294,6 +294,10 @@ impl HostOrderer {
         }
         match next {
             OrderAction::Wait => {
+                // A challenge that is still pending after so long is reported again, in case the CA has lost the report.
+                if self.poll_interval == MAX_POLL_INTERVAL {
+                    self.ready_tokens.clear();
+                }
                 let wait = http.take_retry_after().unwrap_or(self.poll_interval);
                 self.poll_interval = (self.poll_interval * 2).min(MAX_POLL_INTERVAL);
                 return Ok(wait);
@@ -351,16 +355,15 @@ impl HostOrderer {
             self.clean_up(acme, answers).await;
             return Err(refusal);
         }
-        let tokens = answers.iter().map(|answer| answer.token.clone());
-        self.ready_tokens.extend(tokens);
-        match protocol::report_ready(ca_order, proof).await {
-            Ok(()) => Ok(()),
-            Err(error) => match http.refusal(error) {
-                refusal if refusal.retry_after.is_some() => Err(refusal),
-                // Ignore other errors here, because the next poll reports the errors of all challenges.
-                _ => Ok(()),
-            },
+        if let Err(error) = protocol::report_ready(ca_order, proof).await {
+            // The next poll reports permanent errors, for all challenges together.
+            let refusal = http.refusal(error);
+            if refusal.retry_after.is_some() || is_temporary(refusal.kind.as_deref()) {
+                return Err(refusal);
+            }
         }
+        self.ready_tokens = answers.iter().map(|answer| answer.token.clone()).collect();
+        Ok(())
     }
 
     /// Removes the DNS records. Leftovers are harmless.
@@ -428,8 +431,7 @@ impl HostOrderer {
                 {
                     self.forget_account(&session.config).await?;
                 }
-                let is_temporary = matches!(kind, None | Some("rateLimited" | "serverInternal"));
-                if !is_temporary {
+                if !is_temporary(kind) {
                     record.order = None;
                 }
                 record.refuse(what, now, retry_after);
@@ -545,4 +547,9 @@ impl HostOrderer {
         self.save(stored).await?;
         Ok(())
     }
+}
+
+/// Whether a request that failed with this ACME error type, or without one, may succeed later.
+fn is_temporary(kind: Option<&str>) -> bool {
+    matches!(kind, None | Some("rateLimited" | "serverInternal"))
 }
