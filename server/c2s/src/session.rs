@@ -16,6 +16,7 @@
 //! so that the mirror has counted every stanza that the client has. A session that has missed stanzas which nothing will send
 //! again has a *gap*, and cannot be resumed.
 
+mod acks;
 mod deliver;
 mod end;
 mod fetch;
@@ -119,21 +120,9 @@ pub struct Session {
     behind_catch_up: VecDeque<Queued>,
     /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
     paid_when_written: VecDeque<(u64, i64)>,
-    /// Set if the client's `<r/>` arrived while some of its stanzas were still in the inbox. The answer waits until the number of
-    /// handled stanzas reaches this value, so that it covers them too.
-    ack_at_count: Option<u32>,
-    /// The deadline for answering that `<r/>` with the current count, even if stanzas are still pending.
-    ack_deadline: Option<Instant>,
-    /// Whether a stanza other than a chat state has been handled since the last `<a/>`. If not, a session with a mirror may delay
-    /// its next `<a/>` briefly, because each one costs a round trip to the mirror.
-    is_ack_urgent: bool,
-    /// The number of `<a/>` that are due but not written yet. They wait while the mailbox holds an error for one of the client's
-    /// messages, because a client that got only the `<a/>` would believe that the message was stored.
-    acks_due: u8,
+    acks: acks::Acks,
     /// A new stream that waits to resume this session.
     pending_resume: Option<Box<(ClientStream, Resume)>>,
-    /// Whether the write buffer holds an `<a/>`. Only used to inject faults in tests.
-    has_unwritten_ack: bool,
     /// Whether the session must finish its inbox and stop, for a shutdown or a slot move.
     draining: bool,
     /// Set while the session's slot is about to move. Nothing is read from the client then.
@@ -152,12 +141,8 @@ pub struct Session {
     prior_wait: Duration,
     /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
     paused_until: Option<Instant>,
-    /// When to send the next `<r/>`.
-    next_ack_request_at: Option<Instant>,
     /// Set for the first seconds after the login, in which the client is asked at once to acknowledge owed messages.
     is_recent_login: bool,
-    /// When the unanswered `<r/>` was sent.
-    ack_requested_at: Option<Instant>,
     /// The number of stanzas that were taken up from the inbox while the unacknowledged answers to the client's requests were at
     /// the limit `queue_bytes`. The client's next acknowledgement resets it. If it exceeds `inbox_stanzas`, the client keeps
     /// sending without taking its answers, and the session ends.
@@ -292,12 +277,8 @@ impl Session {
             was_taking_messages: false,
             behind_catch_up: VecDeque::new(),
             paid_when_written: VecDeque::new(),
-            ack_at_count: None,
-            ack_deadline: None,
-            is_ack_urgent: false,
-            acks_due: 0,
+            acks: acks::Acks::default(),
             pending_resume: None,
-            has_unwritten_ack: false,
             draining: false,
             pending_move: None,
             mirrored: None,
@@ -307,9 +288,7 @@ impl Session {
             detached_at: Some(now),
             prior_wait: Duration::ZERO,
             paused_until: None,
-            next_ack_request_at: None,
             is_recent_login: false,
-            ack_requested_at: None,
             started_over_limit: 0,
             ping_sent_at: None,
             meter: None,

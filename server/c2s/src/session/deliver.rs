@@ -196,16 +196,16 @@ impl Session {
         if sm.request_due(self.limits.request_stanzas, self.limits.request_bytes) {
             self.request_ack_now();
         } else if sm.has_unrequested() {
-            let at = *self
-                .next_ack_request_at
-                .get_or_insert_with(|| Instant::now() + ticks::round_up(REQUEST_AFTER));
+            let at = self
+                .acks
+                .schedule_request(|| Instant::now() + ticks::round_up(REQUEST_AFTER));
             self.wake_at(at);
         }
     }
 
     /// Sends `<r/>` now, if there are stanzas that no request covers yet.
     pub(super) fn request_ack_now(&mut self) {
-        self.next_ack_request_at = None;
+        self.acks.unschedule_request();
         let (Some(sm), Some(stream)) = (self.sm.as_mut(), self.stream.as_mut()) else {
             return;
         };
@@ -213,7 +213,7 @@ impl Session {
             stream.send(format!("<r xmlns='{}'/>", ns::SM).as_bytes());
             sm.note_request();
             let now = Instant::now();
-            self.ack_requested_at = Some(now);
+            self.acks.start_request_timeout(now);
             self.wake_at(now + self.write_timeout());
         }
     }
@@ -288,7 +288,7 @@ impl Session {
             }
             Poll::Ready(Ok(())) => {
                 fault::reached(Point::Written);
-                if std::mem::take(&mut self.has_unwritten_ack) {
+                if self.acks.on_flushed() {
                     fault::reached(Point::AcknowledgementSent);
                 }
                 self.pay_all_written();

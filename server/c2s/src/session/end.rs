@@ -109,9 +109,7 @@ impl SessionEnd {
 impl Session {
     /// Ends the session. In a drain it is saved if possible; otherwise it ends permanently.
     pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
-        // A deadline without a count to wait for means that the answer to an `<r/>` was delayed only to be batched with other
-        // work. There will be no more work, so it is sent now.
-        if self.ack_deadline.is_some() && self.ack_at_count.is_none() {
+        if self.acks.is_only_batched() {
             self.send_acknowledgement();
         }
         let is_drained = matches!(end, SessionEnd::Drained);

@@ -1,9 +1,4 @@
 //! Input from the client: stanzas go into the inbox, and other elements (nonzas) are handled at once.
-//!
-//! With stream management (`sm`, XEP-0198), the client sends `<r/>` to ask how many of its stanzas are handled, and the server
-//! answers with `<a/>`. The answer first waits until that count reaches `ack_at_count`, but no longer than `ack_deadline`. It is
-//! then counted in `acks_due` until it enters the write buffer.
-//!
 //! A receipt or read marker can be *held*: it stays in the inbox, unrouted, until the next *tick* or until another kind of
 //! stanza follows. Ticks are times, at most 80 ms apart, at which all sessions start such work, so that it shares commits.
 
@@ -275,17 +270,16 @@ impl Session {
         }
     }
 
-    /// XEP-0198 §4: answers `<r/>`. Clients send it right behind a message, so the answer waits for the pending stanzas, until a
-    /// timeout or the next request. After a timeout, another `<a/>` follows for them.
+    /// XEP-0198 §4: answers `<r/>`.
     fn on_ack_request(&mut self) -> Progress {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
-        // `sm.handled` will increase by `pending`, the number of stanzas in the inbox that stream management counts.
         let pending = self.inbox.counted();
-        self.ack_at_count = (pending > 0).then(|| sm.handled.wrapping_add(pending));
+        self.acks.on_request(sm.handled, pending);
+
         // An earlier `<r/>` is still waiting. Each request gets its own answer, so send that one now.
-        if self.ack_deadline.is_some() {
+        if self.acks.has_delayed_answer() {
             self.send_acknowledgement();
         }
         if pending == 0 {
@@ -299,7 +293,7 @@ impl Session {
     /// Answers the pending `<r/>` after this delay, or at the next request.
     pub(super) fn acknowledge_within(&mut self, delay: Duration) {
         let deadline = Instant::now() + delay;
-        self.ack_deadline = Some(deadline);
+        self.acks.delay_answer(deadline);
         self.wake_at(deadline);
     }
 
@@ -310,25 +304,20 @@ impl Session {
     /// Sends `<a/>`, but only after any error for a message that it counts. Otherwise, a client that disconnects right after the
     /// `<a/>` would believe that the failed message was stored.
     pub(super) fn send_acknowledgement(&mut self) {
-        self.ack_deadline = None;
-        // In a cluster, an `<a/>` that covers only chat states may wait for a tick. This flag is set again when any other
-        // stanza is handled.
-        self.is_ack_urgent = false;
-        self.acks_due = self.acks_due.saturating_add(1);
+        self.acks.queue_answer();
         self.write_acknowledgements();
     }
 
     /// Writes the acknowledgements that are due, unless an error is still in the mailbox.
     pub(super) fn write_acknowledgements(&mut self) -> Progress {
-        if self.acks_due == 0 || self.handle.mailbox.has_message_error() {
+        if !self.acks.has_due_answers() || self.handle.mailbox.has_message_error() {
             return Progress::None;
         }
-        let due = std::mem::take(&mut self.acks_due);
+        let due = self.acks.take_due_answers();
         if let (Some(sm), Some(stream)) = (&self.sm, self.stream.as_mut()) {
             let acknowledgement = format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled);
             (0..due).for_each(|_| stream.send(acknowledgement.as_bytes()));
-            // Only crash tests use this flag, to kill the server right after the `<a/>` has been written.
-            self.has_unwritten_ack = true;
+            self.acks.on_answer_buffered();
         }
         Progress::Some
     }
@@ -343,9 +332,8 @@ impl Session {
             return self.end_with_error(StreamError::new(StreamCondition::BadFormat));
         };
         fault::reached(Point::AcknowledgementRead);
-        // The server's own `<r/>` is answered.
         sm.is_request_pending = false;
-        self.ack_requested_at = None;
+        self.acks.on_request_answered();
         match sm.acknowledge(h) {
             Ok(paid) => {
                 // This counts the client's stanzas that were started while too much output was queued for it, and the session

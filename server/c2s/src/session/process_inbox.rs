@@ -184,23 +184,24 @@ impl Session {
         }
         // Stream management counts only the stanzas that were read after it was enabled.
         if entry.counted {
-            self.is_ack_urgent |= !is_only_chat_state(&entry.stanza);
+            if !is_only_chat_state(&entry.stanza) {
+                self.acks.mark_urgent();
+            }
             self.count_handled();
         }
     }
 
-    /// Counts a stanza as handled. If the client has requested an acknowledgement with `<r/>`, `ack_at_count` is the count at
-    /// which all stanzas before that request are handled. The request is answered when that count is reached.
+    /// Counts a stanza as handled, and answers an `<r/>` that waited for it.
     fn count_handled(&mut self) {
         let Some(sm) = self.sm.as_mut() else { return };
         sm.handled = sm.handled.wrapping_add(1);
-        if self.ack_at_count != Some(sm.handled) {
+        if !self.acks.on_handled(sm.handled) {
             return;
         }
-        self.ack_at_count = None;
+
         // In a cluster, an acknowledgement costs a round trip to the session's mirror, its backup on another member. One that
         // covers only chat states can therefore wait for a tick.
-        let can_wait = self.mirrored.is_some() && !self.is_ack_urgent;
+        let can_wait = self.mirrored.is_some() && !self.acks.is_urgent();
         if can_wait && let Some(delay) = self.parts.ticks.delay(clock::timestamp()) {
             self.acknowledge_within(delay);
         } else {

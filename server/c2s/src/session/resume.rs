@@ -41,8 +41,7 @@ impl Session {
         // XEP-0352 §5: a resumed client is active until it reports otherwise.
         self.handle.about.inactive.store(false, Ordering::Relaxed);
         self.ping_sent_at = None;
-        self.next_ack_request_at = None;
-        self.ack_requested_at = None;
+        self.acks.on_detached();
         // Stanzas held back by client state indication are resent with the unacknowledged ones.
         for delivery in self.client_state.activate() {
             self.queue_output(delivery);
@@ -169,10 +168,7 @@ impl Session {
         }
         self.handle.set_weight(stream.weight());
         self.attach(stream);
-        // Forget the pending answers to any `<r/>` that the client sent on its previous stream.
-        self.ack_at_count = None;
-        self.ack_deadline = None;
-        self.acks_due = 0;
+        self.acks.on_new_stream();
         self.parts.metrics.sessions_waiting.dec();
         self.prior_wait = Duration::ZERO;
         // The session has a stream again, so `watch_sleep` ends any hibernation (the long wait of a device with push

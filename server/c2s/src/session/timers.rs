@@ -48,14 +48,8 @@ impl Session {
     }
 
     /// Handles the deadlines that have passed at `now`.
-    ///
-    /// A detached session can expire, start to appear offline, or *hibernate*: it then holds back presence and stops the events
-    /// of subscribed rooms. A connected session sends the acknowledgements and requests that are due, and then checks that its
-    /// client still reads and answers.
-    ///
-    /// The answer to the client's `<r/>` waits for stanzas that are still being handled, but only until `ack_deadline`. The
-    /// client may leave the server's `<r/>` unanswered, which only restarts that timeout, unless so much is unacknowledged that
-    /// it can get nothing more.
+    /// The client may leave the server's `<r/>` unanswered, which only restarts that timeout, unless so much is
+    /// unacknowledged that it can get nothing more.
     fn handle_deadlines(&mut self, now: Instant) -> Progress {
         // Receipts and read markers are held until a time that all sessions have in common, so that they share a commit.
         self.inbox.release();
@@ -74,10 +68,10 @@ impl Session {
             }
             return Progress::None;
         }
-        if self.ack_deadline.is_some_and(|at| now >= at) {
+        if self.acks.must_answer(now) {
             self.send_acknowledgement();
         }
-        if self.next_ack_request_at.is_some_and(|at| now >= at) {
+        if self.acks.must_request(now) {
             self.request_ack_now();
         }
         let config = self.parts.config.borrow().clone();
@@ -91,14 +85,11 @@ impl Session {
         {
             return self.on_connection_lost("client takes nothing");
         }
-        if self
-            .ack_requested_at
-            .is_some_and(|at| now >= at + write_timeout)
-        {
+        if self.acks.has_request_timed_out(now, write_timeout) {
             if self.waits_for_acknowledgement() {
                 return self.on_connection_lost("client acknowledges nothing");
             }
-            self.ack_requested_at = Some(now);
+            self.acks.start_request_timeout(now);
         }
         // Do not probe a client that has not read its pending output.
         if self.is_congested() {
@@ -140,8 +131,7 @@ impl Session {
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
         for at in [
-            self.ack_deadline,
-            self.next_ack_request_at,
+            self.acks.next_send_at(),
             self.paused_until,
             self.catch_up_retry_at.filter(|at| *at > now),
         ]
@@ -151,11 +141,12 @@ impl Session {
             next = next.min(at);
         }
         if let Some(stream) = &self.stream {
-            for since in [stream.blocked_since, self.ack_requested_at]
-                .into_iter()
-                .flatten()
-            {
-                next = next.min(since + seconds(config.limits.write_timeout_seconds));
+            let timeout = seconds(config.limits.write_timeout_seconds);
+            if let Some(since) = stream.blocked_since {
+                next = next.min(since + timeout);
+            }
+            if let Some(at) = self.acks.request_expires_at(timeout) {
+                next = next.min(at);
             }
             if config.keepalive.interval_seconds > 0 {
                 next = next.min(match self.ping_sent_at {
@@ -187,7 +178,7 @@ impl Session {
                 if let Some(sm) = self.sm.as_mut() {
                     sm.note_request();
                 }
-                self.ack_requested_at = Some(now);
+                self.acks.start_request_timeout(now);
                 self.ping_sent_at = Some(now);
             }
             ProbeKind::Ping => {
