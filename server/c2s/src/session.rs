@@ -17,6 +17,7 @@
 //! again has a *gap*, and cannot be resumed.
 
 mod acks;
+mod deadlines;
 mod deliver;
 mod end;
 mod fetch;
@@ -112,8 +113,6 @@ pub struct Session {
     client_state: ClientState,
     /// Set while owed messages are read from storage.
     catch_up: Option<Box<CatchUp>>,
-    /// When to read the owed messages again after a storage error.
-    catch_up_retry_at: Option<Instant>,
     /// Whether the last presence made this resource a recipient of its account's messages.
     was_taking_messages: bool,
     /// Live stanzas that wait behind the owed messages, and markers for messages that were left in storage.
@@ -139,22 +138,18 @@ pub struct Session {
     detached_at: Option<Instant>,
     /// How long a hibernating session had been disconnected when it was restored.
     prior_wait: Duration,
-    /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
-    paused_until: Option<Instant>,
     /// Set for the first seconds after the login, in which the client is asked at once to acknowledge owed messages.
     is_recent_login: bool,
     /// The number of stanzas that were taken up from the inbox while the unacknowledged answers to the client's requests were at
     /// the limit `queue_bytes`. The client's next acknowledgement resets it. If it exceeds `inbox_stanzas`, the client keeps
     /// sending without taking its answers, and the session ends.
     started_over_limit: usize,
-    /// When the unanswered keepalive ping was sent.
-    ping_sent_at: Option<Instant>,
     /// The traffic meter of the last stream, kept while the session is disconnected.
     meter: Option<Box<Meter>>,
     limits: SessionLimits,
     bound_at: Instant,
     timer: Pin<Box<Sleep>>,
-    timer_at: Instant,
+    deadlines: deadlines::Deadlines,
 }
 
 /// A copy of the configuration values that a session needs for every stanza.
@@ -273,7 +268,6 @@ impl Session {
             sm: None,
             client_state: ClientState::default(),
             catch_up: None,
-            catch_up_retry_at: None,
             was_taking_messages: false,
             behind_catch_up: VecDeque::new(),
             paid_when_written: VecDeque::new(),
@@ -287,15 +281,13 @@ impl Session {
             wake_reasons: None,
             detached_at: Some(now),
             prior_wait: Duration::ZERO,
-            paused_until: None,
             is_recent_login: false,
             started_over_limit: 0,
-            ping_sent_at: None,
             meter: None,
             limits,
             bound_at: now,
             timer: Box::pin(tokio::time::sleep_until(now)),
-            timer_at: now,
+            deadlines: deadlines::Deadlines::new(now),
             parts,
         })
     }

@@ -93,7 +93,7 @@ impl Session {
         };
         let now = Instant::now();
         stream.last_read = now;
-        let was_probed = self.ping_sent_at.take().is_some();
+        let was_probed = self.deadlines.forget_ping();
         self.parts.metrics.bytes_in.inc_by(bytes);
         let seconds = now.duration_since(self.bound_at).as_secs();
         self.handle
@@ -109,7 +109,7 @@ impl Session {
             Verdict::Go => {}
             Verdict::Wait(time) => {
                 self.parts.metrics.refused("traffic");
-                self.paused_until = Some(now + time);
+                self.deadlines.pause_reading(now + time);
                 self.wake_at(now + time);
             }
             Verdict::Disconnect => {
@@ -122,19 +122,15 @@ impl Session {
 
     /// Whether the server itself has stopped reading: for a rate limit, a drain, a slot move or a full inbox.
     pub(super) fn holds_back_input(&self) -> bool {
-        let is_paused = self
-            .paused_until
-            .is_some_and(|until| Instant::now() < until);
+        let is_paused = self.deadlines.is_reading_paused(Instant::now);
         is_paused || self.draining || self.pending_move.is_some() || self.is_inbox_full()
     }
 
     /// Whether reading is paused for the traffic limit. Clears a pause that has ended.
     fn is_paused(&mut self) -> bool {
-        let paused = self
-            .paused_until
-            .is_some_and(|until| Instant::now() < until);
+        let paused = self.deadlines.is_reading_paused(Instant::now);
         if !paused {
-            self.paused_until = None;
+            self.deadlines.resume_reading();
         }
         paused
     }

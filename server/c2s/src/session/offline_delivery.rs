@@ -114,7 +114,8 @@ impl Session {
             // session. The catch-up is therefore cancelled, and nothing has to wait for it. No message is lost, because the need
             // for a catch-up is checked again when a client resumes (`set_waiting`) and when a holder's session ends.
             (Some((false, false)), _) if !self.behind_catch_up.iter().any(is_left) => {
-                (self.catch_up, self.catch_up_retry_at) = (None, None);
+                self.catch_up = None;
+                self.deadlines.on_catch_up_ended();
                 self.send_all_behind_catch_up();
                 self.send_or_hold(delivery);
             }
@@ -191,7 +192,7 @@ impl Session {
             return Progress::None;
         };
         let has_room = self.has_room_for_page();
-        let awaits_retry = self.catch_up_retry_at.is_some_and(|at| Instant::now() < at);
+        let awaits_retry = self.deadlines.is_catch_up_delayed(Instant::now);
         let Some(catch_up) = self.catch_up.as_mut() else {
             return Progress::None;
         };
@@ -244,7 +245,7 @@ impl Session {
             Err(error) => {
                 tracing::warn!(jid = %self.handle.full, %error, "cannot read offline messages, retrying");
                 let at = Instant::now() + RETRY_AFTER;
-                self.catch_up_retry_at = Some(at);
+                self.deadlines.delay_catch_up(at);
                 self.wake_at(at);
             }
         }
@@ -345,7 +346,7 @@ impl Session {
         let Some(catch_up) = self.catch_up.take() else {
             return;
         };
-        self.catch_up_retry_at = None;
+        self.deadlines.on_catch_up_ended();
         // `caught_up` tells the ledger that it now knows every debt. It returns false if the ledger overflowed during this
         // catch-up and forgot some. If all offline messages are already acknowledged, `take_paid_backlog` returns the paid
         // positions, which `write_paid` stores.

@@ -40,7 +40,7 @@ impl Session {
         self.parts.metrics.sessions_waiting.inc();
         // XEP-0352 §5: a resumed client is active until it reports otherwise.
         self.handle.about.inactive.store(false, Ordering::Relaxed);
-        self.ping_sent_at = None;
+        self.deadlines.forget_ping();
         self.acks.on_detached();
         // Stanzas held back by client state indication are resent with the unacknowledged ones.
         for delivery in self.client_state.activate() {

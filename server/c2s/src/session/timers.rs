@@ -1,7 +1,6 @@
 //! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
-//!
-//! Other parts of the session store a deadline in a field, and call `wake_at`. When the timer fires, `handle_deadlines` acts on
-//! the deadlines that have passed, and `next_deadline` finds the next one in those fields. Firing early is therefore harmless.
+//! Code that records a deadline also calls `wake_at`. Each time the timer fires, all deadlines are checked, so firing early is
+//! harmless.
 //!
 //! With stream management (XEP-0198), either side sends `<r/>` to request an acknowledgement. A session is *detached* while it
 //! has no connection and waits for its client to resume. A *probe* tests the connection of a silent client. A session is
@@ -15,21 +14,19 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use tokio::time::Instant;
 
+use super::deadlines::IDLE_INTERVAL;
 use super::{Progress, Session, SessionEnd};
-
-/// The timer is set this far ahead if there is no deadline.
-const IDLE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Session {
     /// Ensures that the session checks its deadlines no later than `at`.
     pub(super) fn wake_at(&mut self, at: Instant) {
-        if at < self.timer_at {
+        if self.deadlines.is_before_timer(at) {
             self.set_timer(at);
         }
     }
 
     fn set_timer(&mut self, at: Instant) {
-        self.timer_at = at;
+        self.deadlines.on_timer_set(at);
         self.timer.as_mut().reset(at);
     }
 
@@ -93,36 +90,29 @@ impl Session {
         }
         // Do not probe a client that has not read its pending output.
         if self.is_congested() {
-            self.ping_sent_at = None;
+            self.deadlines.forget_ping();
             return Progress::None;
         }
         // While the socket is not read, the answer to a ping would go unnoticed.
         let kind = if self.holds_back_input() {
-            self.ping_sent_at = None;
+            self.deadlines.forget_ping();
             ProbeKind::Whitespace
         } else {
             config.keepalive.kind
         };
         let probe_timeout = Duration::from_secs(config.keepalive.timeout_seconds.into());
-        if self
-            .ping_sent_at
-            .is_some_and(|at| now >= at + probe_timeout)
-        {
+        let ping_expires_at = self.deadlines.ping_expires_at(probe_timeout);
+        if ping_expires_at.is_some_and(|at| now >= at) {
             return self.on_connection_lost("no answer to a probe");
         }
         let interval = Duration::from_secs(config.keepalive.interval_seconds.into());
-        if !interval.is_zero() && self.ping_sent_at.is_none() && now >= stream.last_read + interval
-        {
+        if !interval.is_zero() && ping_expires_at.is_none() && now >= stream.last_read + interval {
             self.probe(kind, now);
         }
         Progress::None
     }
 
     /// The time at which the timer must fire next.
-    ///
-    /// Two deadlines have no action in `handle_deadlines`: `paused_until`, the end of a pause in reading for a rate limit, and
-    /// `catch_up_retry_at`, the next attempt to read offline messages after a storage error. They only wake the task, and the
-    /// code that waits for them checks the time itself.
     fn next_deadline(&self, now: Instant) -> Instant {
         let config = self.parts.config.borrow();
         let mut next = now + IDLE_INTERVAL;
@@ -130,14 +120,7 @@ impl Session {
             return next.min(self.waiting_deadline(since));
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
-        for at in [
-            self.acks.next_send_at(),
-            self.paused_until,
-            self.catch_up_retry_at.filter(|at| *at > now),
-        ]
-        .into_iter()
-        .flatten()
-        {
+        if let Some(at) = self.acks.next_send_at() {
             next = next.min(at);
         }
         if let Some(stream) = &self.stream {
@@ -149,16 +132,17 @@ impl Session {
                 next = next.min(at);
             }
             if config.keepalive.interval_seconds > 0 {
-                next = next.min(match self.ping_sent_at {
+                let probe_timeout = seconds(config.keepalive.timeout_seconds);
+                next = next.min(match self.deadlines.ping_expires_at(probe_timeout) {
                     // A congested session is not probed, so only check again after one interval.
                     _ if self.is_congested() => now + seconds(config.keepalive.interval_seconds),
-                    Some(at) => at + seconds(config.keepalive.timeout_seconds),
+                    Some(at) => at,
                     None => stream.last_read + seconds(config.keepalive.interval_seconds),
                 });
             }
         }
-        // A deadline that has passed must not make the task spin.
-        next.max(now + Duration::from_millis(10))
+
+        self.deadlines.next_wake(now, next)
     }
 
     /// Checks whether a silent client is still connected (XEP-0199 §4.1, RFC 6120 §4.6.1).
@@ -179,7 +163,7 @@ impl Session {
                     sm.note_request();
                 }
                 self.acks.start_request_timeout(now);
-                self.ping_sent_at = Some(now);
+                self.deadlines.on_ping_sent(now);
             }
             ProbeKind::Ping => {
                 let ping = Element::new("iq", ns::CLIENT)
@@ -190,7 +174,7 @@ impl Session {
                     .with_child(Element::new("ping", ns::PING))
                     .to_xml();
                 stream.send(ping.as_bytes());
-                self.ping_sent_at = Some(now);
+                self.deadlines.on_ping_sent(now);
             }
         }
     }
