@@ -25,6 +25,7 @@ mod frames;
 mod gaps;
 mod hibernation;
 mod mirror;
+mod mirror_progress;
 mod offline_delivery;
 mod process_inbox;
 mod resume;

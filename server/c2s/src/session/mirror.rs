@@ -19,7 +19,6 @@
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use eider_base::slots::{NOBODY, Run, Slot};
 use eider_core::peers::messages::MirrorUpdate;
 use eider_core::peers::{Heir, MirrorUrgency, messages};
 use eider_core::sessions::mailbox::{Gap, Missed};
@@ -27,6 +26,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::Session;
+use super::mirror_progress::{Counters, MirrorProgress, MirrorStep};
 use crate::saved;
 use crate::saved::{Orphaned, Saved};
 
@@ -35,21 +35,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state that was last sent to a session's mirror.
 pub(super) struct Mirrored {
-    slot: Slot,
-    /// The process that holds the mirror; [`NOBODY`] while there is no mirror.
-    run: Run,
-    /// The handle's counter of changes to presence, flags and rooms. When it differs, that state is sent again.
-    version: u32,
-    /// The count of stanzas sent to the client.
-    sent: u32,
-    /// How many of those the client has acknowledged.
-    acknowledged: u32,
-    /// The count of the client's stanzas that the server has handled.
-    handled: u32,
-    /// Whether the client has declared itself inactive (XEP-0352).
-    is_inactive: bool,
-    /// Whether the wait for the confirmation of this state is over, so that output need not wait again.
-    is_confirmed: bool,
+    progress: MirrorProgress,
     /// The pending confirmation, if the session is waiting for it. It yields false if the update failed. A timeout yields true,
     /// and the successor then counts as slow.
     confirmation: Option<BoxFuture<'static, bool>>,
@@ -63,14 +49,7 @@ impl Session {
         let is_wanted = peers.is_member() && self.parts.config.borrow().cluster.mirrors;
         self.mirrored = (is_wanted && is_resumable && self.account().is_some()).then(|| {
             Box::new(Mirrored {
-                slot: peers.slot(self.handle.bare.as_str()),
-                run: NOBODY,
-                version: 0,
-                sent: 0,
-                acknowledged: 0,
-                handled: 0,
-                is_inactive: false,
-                is_confirmed: false,
+                progress: MirrorProgress::new(peers.slot(self.handle.bare.as_str())),
                 confirmation: None,
             })
         });
@@ -82,7 +61,10 @@ impl Session {
             let end = messages::Unmirror {
                 key: self.handle.key,
             };
-            self.parts.sessions.peers.notify_run(mirrored.run, &end);
+            self.parts
+                .sessions
+                .peers
+                .notify_run(mirrored.progress.run(), &end);
         }
     }
 
@@ -142,7 +124,7 @@ impl Session {
         };
         let is_confirmed = std::task::ready!(confirmation.as_mut().poll(cx));
         mirrored.confirmation = None;
-        mirrored.is_confirmed = true;
+        mirrored.progress.on_confirmed();
         if !is_confirmed {
             // The successor does not have this mirror, so start again with a full copy.
             self.end_mirror();
@@ -152,95 +134,72 @@ impl Session {
     }
 
     /// Sends changes to the mirror. Returns whether the session must wait for the confirmation before it writes.
-    ///
-    /// Without output, a higher count of handled stanzas causes an update only once the mirror is `inbox_stanzas` behind. That
-    /// limits how many stored messages a client resends after a failover.
     pub(super) fn send_mirror_update(&mut self) -> bool {
         let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
             return false;
         };
+        let progress = &mut mirrored.progress;
         let peers = &self.parts.sessions.peers;
-        let successor = peers.heir(mirrored.slot);
-        let successor_run = match successor {
-            Heir::Prompt(run) | Heir::Slow(run) => run,
-            Heir::Nobody | Heir::Unreached => NOBODY,
+
+        let successor = peers.heir(progress.slot());
+        let current = Counters {
+            version: self.handle.version(),
+            sent: sm.sent,
+            acknowledged: sm.acknowledged,
+            handled: sm.handled,
+            is_inactive: self.client_state.is_inactive(),
         };
-        // A new successor needs the whole session, and the previous one drops its mirror.
-        let is_whole = successor_run != mirrored.run;
-        if is_whole {
-            let before = std::mem::replace(&mut mirrored.run, successor_run);
-            let key = self.handle.key;
-            peers.notify_run(before, &messages::Unmirror { key });
-        }
         let has_output = self
             .stream
             .as_ref()
             .is_some_and(|stream| stream.unwritten() > 0);
-        let has_changed = is_whole
-            || mirrored.is_inactive != self.client_state.is_inactive()
-            || mirrored.sent != sm.sent
-            || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
-            || mirrored.version != self.handle.version();
-        // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
-        let must_wait = has_output && successor == Heir::Prompt(successor_run);
-        // The output may contain an `<a/>`, after which the client forgets the stanzas that it covers. The mirror therefore needs
-        // the current count of handled stanzas. An earlier update that was not waited for must also be confirmed now.
-        let is_needed_for_write =
-            has_output && ((must_wait && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
-        let has_acknowledged = mirrored.acknowledged != sm.acknowledged;
+        let step = progress.next_step(current, successor, has_output, self.limits.inbox_stanzas);
+
+        if let Some(previous) = progress.move_to(successor) {
+            let key = self.handle.key;
+            peers.notify_run(previous, &messages::Unmirror { key });
+        }
+        let run = progress.run();
         if successor == Heir::Unreached {
             self.wake_at(Instant::now() + RETRY_INTERVAL);
         }
-        if successor_run == NOBODY {
-            return false;
-        }
-        if !(has_changed || is_needed_for_write) {
-            if has_acknowledged {
-                self.mirror_acknowledgement(successor_run);
-            }
-            return false;
-        }
-        let Some(update) = self.build_mirror_update(is_whole) else {
+
+        let urgency = match step {
+            MirrorStep::Nothing => return false,
+            // Nothing waits for this update, because a client that resumes repeats its count.
+            MirrorStep::AcknowledgementOnly => MirrorUrgency::Soon,
+            MirrorStep::Update {
+                must_wait: true, ..
+            } => MirrorUrgency::Awaited,
+            MirrorStep::Update { .. } => MirrorUrgency::Now,
+        };
+        let Some(update) = self.build_mirror_update(step, current) else {
             return false;
         };
-        let urgency = if must_wait {
-            MirrorUrgency::Awaited
-        } else {
-            MirrorUrgency::Now
-        };
+
         let peers = &self.parts.sessions.peers;
-        let confirmation = peers.update_mirror(successor_run, update, urgency);
-        if let Some(mirrored) = self.mirrored.as_mut() {
+        let confirmation = peers.update_mirror(run, update, urgency);
+        if step != MirrorStep::AcknowledgementOnly
+            && let Some(mirrored) = self.mirrored.as_mut()
+        {
             mirrored.confirmation = confirmation;
         }
-        must_wait
-    }
-
-    /// Tells the mirror which stanzas the client has acknowledged, so that it can drop them. Nothing waits for this update, because
-    /// a client that resumes repeats its count.
-    fn mirror_acknowledgement(&mut self, successor_run: Run) -> Option<()> {
-        let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
-        let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
-        let is_counted = mirrored.handled == sm.handled;
-        let update = self.build_mirror_update(false)?;
-        let mirrored = self.mirrored.as_mut()?;
-        // Building an update resets `is_confirmed`. It still holds if the client's acknowledgement is the only change.
-        mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
-        let peers = &self.parts.sessions.peers;
-        peers.update_mirror(successor_run, update, MirrorUrgency::Soon);
-        Some(())
+        urgency == MirrorUrgency::Awaited
     }
 
     /// Builds the update with the changes since the last one, or with the whole session, and records it as sent.
-    fn build_mirror_update(&mut self, is_whole: bool) -> Option<MirrorUpdate> {
-        let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
+    fn build_mirror_update(&mut self, step: MirrorStep, current: Counters) -> Option<MirrorUpdate> {
+        let progress = &mut self.mirrored.as_mut()?.progress;
+        let sm = self.sm.as_ref()?;
+        let handle = &self.handle;
+        let last = progress.last_sent();
+        let is_whole = matches!(step, MirrorStep::Update { is_whole: true, .. });
+
         let queue = sm.unacknowledged();
         let new_count = if is_whole {
             queue.len()
         } else {
-            queue
-                .len()
-                .min(sm.sent.wrapping_sub(mirrored.sent) as usize)
+            queue.len().min(sm.sent.wrapping_sub(last.sent) as usize)
         };
         // The mirror timestamps each stanza on arrival. The stanzas of a full copy are older, so they carry their own time.
         let sent = queue.iter().skip(queue.len() - new_count).map(|stanza| {
@@ -250,6 +209,7 @@ impl Session {
                 saved::delivery(stanza)
             }
         });
+
         // A *seat* is the session's record of a joined room, and its `heard` is the archive position of the last message received
         // there. That changes with each message, so the changed positions are sent separately from the state.
         let mut heard = Vec::new();
@@ -262,31 +222,32 @@ impl Session {
             }
             handle.version()
         });
+
         let mut state = None;
-        if is_whole || version != mirrored.version {
+        if is_whole || version != last.version {
             let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
             saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
             // If the session is holding stanzas that a failover would lose, the mirror gets a *gap*: a mark that the session has
             // missed something. It keeps the client from resuming from this mirror without noticing the loss.
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
-            state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
+            state = Some((progress.slot(), sm.id.clone()?, handle.account?.0, json));
             // The state includes these positions.
             heard.clear();
         }
+
         // `paid` lists the archive positions that the account's clients have acknowledged: all up to `up_to`, and the ranges in
         // `above`. The next home need not deliver those messages again.
         let sessions = &self.parts.sessions;
         let paid = sessions.with(handle.bare.as_str(), |entry| Some(entry?.ledger.paid()));
         let paid = paid.unwrap_or_default();
-        (mirrored.sent, mirrored.acknowledged) = (sm.sent, sm.acknowledged);
-        (mirrored.handled, mirrored.version) = (sm.handled, version);
-        (mirrored.is_confirmed, mirrored.is_inactive) = (false, self.client_state.is_inactive());
+
+        progress.on_sent(step, Counters { version, ..current });
         Some(MirrorUpdate {
             key: handle.key,
             state,
             is_whole,
-            is_inactive: mirrored.is_inactive,
+            is_inactive: current.is_inactive,
             handled: sm.handled,
             acknowledged: sm.acknowledged,
             // `debt` is the archive position of a stored message that the client has yet to acknowledge.
