@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 
 use eider_base::slots::{Run, Slot, Slots};
 use eider_core::peers::Repeats;
-use eider_core::peers::messages::{MirrorShared, MirrorUpdate};
+use eider_core::peers::messages::{MirrorShared, MirrorUpdate, PaidPositions};
 use eider_storage::{AccountId, SavedSession};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
@@ -35,16 +35,17 @@ struct Mirror {
     queue: VecDeque<SavedDelivery>,
     /// For each joined room, by its index in `state`: the position of the last message that the session received.
     heard: Vec<(u32, i64)>,
-    /// The archive positions that the account has acknowledged: all up to the first number, plus the ranges.
-    paid: (i64, Vec<(i64, i64)>),
+    paid: PaidPositions,
 }
 
 impl Mirror {
     /// Applies an update: drops the acknowledged stanzas, appends the new ones, and replaces the counters.
     fn take(&mut self, news: MirrorUpdate) {
-        if let Some((slot, id, account, state)) = news.state {
-            self.slot = Some(slot);
-            (self.id, self.account, self.state) = (id.into(), account, state.into());
+        if let Some(state) = news.state {
+            self.slot = Some(state.slot);
+            self.id = state.resumption_id.into();
+            self.account = state.account;
+            self.state = state.saved_json.into();
             self.heard = Vec::new();
         }
         let newly_acknowledged = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
@@ -57,11 +58,10 @@ impl Mirror {
             .unwrap_or(self.acknowledged_to);
         let sent = news.sent.into_iter();
         let at = Some(eider_base::clock::timestamp().0);
-        // `debt` is the archive position of a stored message, and `copy` is set if the server generated the stanza.
-        let sent = sent.map(|(stanza, debt, copy)| SavedDelivery {
-            stanza,
-            debt,
-            copy,
+        let sent = sent.map(|sent| SavedDelivery {
+            stanza: sent.xml,
+            debt: sent.debt,
+            copy: sent.is_generated,
             at,
         });
         self.queue.extend(sent);
@@ -87,7 +87,7 @@ impl Mirror {
         for (seat, position) in &self.heard {
             saved.seats.0.get_mut(*seat as usize)?.heard = *position;
         }
-        saved.mirrored = Some(self.paid);
+        saved.mirrored = Some((self.paid.up_to, self.paid.above));
         // `is_unsure`: the client may resend messages that the failed member stored but did not count. `has_missed`: presence
         // that was held back for an inactive client is lost.
         (saved.is_unsure, saved.has_missed) = (true, saved.has_missed || self.is_inactive);

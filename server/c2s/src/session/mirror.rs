@@ -19,7 +19,7 @@
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use eider_core::peers::messages::MirrorUpdate;
+use eider_core::peers::messages::{MirrorState, MirrorUpdate, PaidPositions, SentStanza};
 use eider_core::peers::{Heir, MirrorUrgency, messages};
 use eider_core::sessions::mailbox::{Gap, Missed};
 use futures_util::future::BoxFuture;
@@ -203,10 +203,15 @@ impl Session {
         };
         // The mirror timestamps each stanza on arrival. The stanzas of a full copy are older, so they carry their own time.
         let sent = queue.iter().skip(queue.len() - new_count).map(|stanza| {
-            if is_whole {
+            let delivery = if is_whole {
                 saved::delayed_delivery(stanza, handle.bare.domain())
             } else {
                 saved::delivery(stanza)
+            };
+            SentStanza {
+                xml: delivery.stanza,
+                debt: delivery.debt,
+                is_generated: delivery.copy,
             }
         });
 
@@ -231,13 +236,17 @@ impl Session {
             // missed something. It keeps the client from resuming from this mirror without noticing the loss.
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
-            state = Some((progress.slot(), sm.id.clone()?, handle.account?.0, json));
+            state = Some(MirrorState {
+                slot: progress.slot(),
+                resumption_id: sm.id.clone()?,
+                account: handle.account?.0,
+                saved_json: json,
+            });
             // The state includes these positions.
             heard.clear();
         }
 
-        // `paid` lists the archive positions that the account's clients have acknowledged: all up to `up_to`, and the ranges in
-        // `above`. The next home need not deliver those messages again.
+        // The next home need not deliver paid messages again.
         let sessions = &self.parts.sessions;
         let paid = sessions.with(handle.bare.as_str(), |entry| Some(entry?.ledger.paid()));
         let paid = paid.unwrap_or_default();
@@ -250,10 +259,12 @@ impl Session {
             is_inactive: current.is_inactive,
             handled: sm.handled,
             acknowledged: sm.acknowledged,
-            // `debt` is the archive position of a stored message that the client has yet to acknowledge.
-            sent: sent.map(|s| (s.stanza, s.debt, s.copy)).collect(),
+            sent: sent.collect(),
             heard,
-            paid: (paid.up_to, paid.above),
+            paid: PaidPositions {
+                up_to: paid.up_to,
+                above: paid.above,
+            },
         })
     }
 }

@@ -86,9 +86,8 @@ pub struct SenderCopy {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MirrorUpdate {
     pub key: u64,
-    /// The rarely changing state, if it has changed: slot, resumption id, account id, and the saved session (JSON) without its
-    /// queue.
-    pub state: Option<(Slot, String, i64, String)>,
+    /// The rarely changing state, if it has changed.
+    pub state: Option<MirrorState>,
     /// Whether this update replaces everything that the mirror has.
     pub is_whole: bool,
     /// Whether the client is inactive (XEP-0352).
@@ -97,13 +96,39 @@ pub struct MirrorUpdate {
     pub handled: u32,
     /// The number of stanzas to the client that it has acknowledged.
     pub acknowledged: u32,
-    /// The stanzas sent to the client since the last update. Each has its archive position if it is a stored message that awaits an
-    /// acknowledgement (a delivery debt), and a flag that is true if the server generated it.
-    pub sent: Vec<(String, Option<i64>, bool)>,
+    /// The stanzas sent to the client since the last update.
+    pub sent: Vec<SentStanza>,
     /// For each room with a change: its index among the rooms in `state`, and the position of the last message received from it.
     pub heard: Vec<(u32, i64)>,
-    /// The archive positions that the account has acknowledged: all up to a position, and ranges above it.
-    pub paid: (i64, Vec<(i64, i64)>),
+    pub paid: PaidPositions,
+}
+
+/// The rarely changing part of a mirror.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct MirrorState {
+    pub slot: Slot,
+    pub resumption_id: String,
+    pub account: i64,
+    /// The saved session without its queue.
+    pub saved_json: String,
+}
+
+/// A stanza that the client has yet to acknowledge.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentStanza {
+    pub xml: String,
+    /// Its position, if it is a delivery debt.
+    pub debt: Option<i64>,
+    /// Whether the server generated it.
+    pub is_generated: bool,
+}
+
+/// The positions that an account has acknowledged.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct PaidPositions {
+    pub up_to: i64,
+    /// The first and last position of each range above `up_to`.
+    pub above: Vec<(i64, i64)>,
 }
 
 /// An anonymous session whose slot is moving to another member.

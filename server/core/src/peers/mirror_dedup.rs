@@ -3,7 +3,7 @@
 //!
 //! Both ends remember the last stanzas by serial number, and an update refers to a repeated stanza by that number.
 
-use super::messages::{MirrorShared, MirrorUpdate};
+use super::messages::{MirrorShared, MirrorUpdate, SentStanza};
 
 /// The number of stanzas that each end remembers.
 const CAPACITY: usize = 64;
@@ -21,10 +21,10 @@ impl Repeats {
     /// Leaves out the stanzas that the receiver has. The results must be sent in the order of the calls.
     pub fn pack(&mut self, mut news: MirrorUpdate) -> MirrorShared {
         let mut serials = Vec::with_capacity(news.sent.len());
-        for (stanza, debt, _) in &mut news.sent {
+        for SentStanza { xml, debt, .. } in &mut news.sent {
             // A message that is stored for delivery (`debt`) goes to one account only, so it is not worth remembering.
-            let may_repeat = debt.is_none() && (1..=STANZA_BYTES).contains(&stanza.len());
-            serials.push(may_repeat.then(|| self.serial(stanza)));
+            let may_repeat = debt.is_none() && (1..=STANZA_BYTES).contains(&xml.len());
+            serials.push(may_repeat.then(|| self.serial(xml)));
         }
         MirrorShared { news, serials }
     }
@@ -44,10 +44,10 @@ impl Repeats {
     /// Restores the stanzas that were left out. `None` if one is unknown.
     pub fn unpack(&mut self, shared: MirrorShared) -> Option<MirrorUpdate> {
         let MirrorShared { mut news, serials } = shared;
-        for ((stanza, ..), serial) in news.sent.iter_mut().zip(serials) {
+        for (SentStanza { xml, .. }, serial) in news.sent.iter_mut().zip(serials) {
             match serial {
-                Some(serial) if stanza.is_empty() => *stanza = self.get(serial)?.to_owned(),
-                Some(serial) => self.set(serial, stanza),
+                Some(serial) if xml.is_empty() => *xml = self.get(serial)?.to_owned(),
+                Some(serial) => self.set(serial, xml),
                 None => {}
             }
         }
@@ -70,7 +70,11 @@ mod tests {
     use super::*;
 
     fn news(numbers: impl IntoIterator<Item = usize>) -> MirrorUpdate {
-        let stanza = |number| (format!("<message id='{number}'/>"), None, true);
+        let stanza = |number| SentStanza {
+            xml: format!("<message id='{number}'/>"),
+            debt: None,
+            is_generated: true,
+        };
         MirrorUpdate {
             sent: numbers.into_iter().map(stanza).collect(),
             ..MirrorUpdate::default()
@@ -82,7 +86,7 @@ mod tests {
         let (mut sender, mut receiver) = (Repeats::default(), Repeats::default());
         let mut sent_whole = |news: MirrorUpdate| {
             let packed = sender.pack(news.clone());
-            let whole = packed.news.sent.iter().filter(|one| !one.0.is_empty());
+            let whole = packed.news.sent.iter().filter(|one| !one.xml.is_empty());
             let whole = whole.count();
             assert_eq!(receiver.unpack(packed).unwrap().sent, news.sent);
             whole

@@ -73,7 +73,7 @@ impl Peers {
             MirrorUrgency::Soon => (peer.channel).send_soon(&Frame::Tell(number, message.encode())),
             _ => peer.channel.send(&Frame::Tell(number, message.encode())),
         };
-        let may_repeat = !news.is_whole && news.sent.iter().any(|(_, debt, _)| debt.is_none());
+        let may_repeat = !news.is_whole && news.sent.iter().any(|sent| sent.debt.is_none());
         if may_repeat {
             // The lock keeps the updates in the order in which they were packed.
             let mut repeats = peer.repeats.lock();

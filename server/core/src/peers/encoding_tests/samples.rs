@@ -8,7 +8,10 @@ use eider_base::slots::Slot;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
-use crate::peers::messages::{Doubt, MirrorUpdate, MovingSession, SenderCopy, SessionDescriptor};
+use crate::peers::messages::{
+    Doubt, MirrorState, MirrorUpdate, MovingSession, PaidPositions, SenderCopy, SentStanza,
+    SessionDescriptor,
+};
 use crate::peers::payload::*;
 
 pub fn jid(text: &str) -> Jid {
@@ -71,18 +74,27 @@ pub fn kept() -> SenderCopy {
 pub fn news() -> MirrorUpdate {
     MirrorUpdate {
         key: 1,
-        // The slot, the resumption id, the account's id, and the saved session.
-        state: Some((slot(300), "id".into(), 2, "{}".into())),
+        state: Some(MirrorState {
+            slot: slot(300),
+            resumption_id: "id".into(),
+            account: 2,
+            saved_json: "{}".into(),
+        }),
         is_whole: true,
         is_inactive: false,
         handled: 3,
         acknowledged: 4,
-        // A stanza sent to the client, its archive position, and whether the server generated it.
-        sent: vec![("<a/>".into(), Some(5), true)],
+        sent: vec![SentStanza {
+            xml: "<a/>".into(),
+            debt: Some(5),
+            is_generated: true,
+        }],
         // The index of one of the session's rooms, and the position of the last message received from it.
         heard: vec![(6, 7)],
-        // The acknowledged archive positions: all up to 8, and the range from 9 to 10.
-        paid: (8, vec![(9, 10)]),
+        paid: PaidPositions {
+            up_to: 8,
+            above: vec![(9, 10)],
+        },
     }
 }
 
