@@ -1,7 +1,7 @@
 //! Sends stanzas on behalf of an account, for operations that do what a client could do itself, such as editing a roster. Such an
 //! operation runs on the account's home.
 
-use eider_base::errors::{UNKNOWN, unconfirmed};
+use eider_base::errors::may_have_taken_effect;
 use eider_storage::Timestamp;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaCondition;
@@ -104,12 +104,7 @@ pub async fn send_again(
     sent.map_err(|error| {
         let kind = match error.condition {
             StanzaCondition::ItemNotFound => FailureKind::NotFound,
-            // Two errors mean that the stanza may have taken effect: another member has not confirmed it (`unconfirmed`), or the
-            // outcome of a commit is not known (the text `UNKNOWN`). Both have the condition `resource-constraint`, like a
-            // certain failure, so they are recognised by their texts, and before the next arm.
-            _ if error == unconfirmed() || error.to_string().contains(UNKNOWN) => {
-                FailureKind::OutcomeUnknown
-            }
+            _ if may_have_taken_effect(&error) => FailureKind::OutcomeUnknown,
             StanzaCondition::ResourceConstraint | StanzaCondition::InternalServerError => {
                 FailureKind::Database
             }

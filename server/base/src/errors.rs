@@ -44,6 +44,13 @@ pub fn storage_error(error: &eider_storage::Error) -> StanzaError {
     }
 }
 
+/// Whether the stanza may have taken effect despite this error.
+///
+/// Only the text distinguishes these errors from a certain failure. Other members send the texts too, so they must not change.
+pub fn may_have_taken_effect(error: &StanzaError) -> bool {
+    *error == unconfirmed() || error.to_string().contains(UNKNOWN)
+}
+
 /// Formats an error with its chain of causes, the root cause last.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
@@ -58,6 +65,16 @@ pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_uncertain_failure_may_have_taken_effect() {
+        use eider_storage::Error;
+        let unknown = storage_error(&Error::Unknown("commit".into()));
+        let unavailable = storage_error(&Error::Unavailable("gone".into()));
+        assert!(may_have_taken_effect(&unconfirmed()));
+        assert!(may_have_taken_effect(&unknown));
+        assert!(!may_have_taken_effect(&unavailable));
+    }
 
     #[test]
     fn an_unknown_commit_outcome_is_reported_as_unknown() {
