@@ -181,9 +181,17 @@ async fn forget_clients(
     now: Timestamp,
 ) -> Result<u64, Error> {
     let before = Timestamp(now.0 - i64::from(config.login.client_days) * 86_400 * 1_000_000);
+    until_done(|| storage.clients_forget(before, ROWS_PER_STEP)).await
+}
+
+/// Repeats `step` until it deletes nothing, and returns the number of deleted rows.
+async fn until_done<F>(mut step: impl FnMut() -> F) -> Result<u64, Error>
+where
+    F: Future<Output = Result<u64, Error>>,
+{
     let mut rows = 0;
     loop {
-        match storage.clients_forget(before, ROWS_PER_STEP).await? {
+        match step().await? {
             0 => return Ok(rows),
             deleted => rows += deleted,
         }
@@ -243,38 +251,18 @@ async fn delete_delivered(
 /// at the epoch, so no key is old enough.
 async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Error> {
     let before = now.unwrap_or_default().minus_seconds(RESEND_KEYS_SECONDS);
-    let mut rows = 0;
-    loop {
-        match storage.sweep(before).await? {
-            0 => return Ok(rows),
-            swept => rows += swept,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    until_done(|| storage.sweep(before)).await
 }
 
 /// Deletes invitations a day after their expiry. A client that has presented its token in time may still be registering.
 async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    let (mut rows, before) = (0, now.minus_seconds(86_400));
-    loop {
-        match storage.invitation_sweep(before, ROWS_PER_STEP).await? {
-            0 => return Ok(rows),
-            swept => rows += swept,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    let before = now.minus_seconds(86_400);
+    until_done(|| storage.invitation_sweep(before, ROWS_PER_STEP)).await
 }
 
 /// Deletes the stored metrics that are too old for any chart.
 async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    let mut rows = 0;
-    loop {
-        match crate::monitoring::metrics::recorder::expire(storage, now, ROWS_PER_STEP).await? {
-            0 => return Ok(rows),
-            expired => rows += expired,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    until_done(|| crate::monitoring::metrics::recorder::expire(storage, now, ROWS_PER_STEP)).await
 }
 
 /// Applies `admin.audit_days` and `admin.audit_entries`.
@@ -283,26 +271,13 @@ async fn sweep_audit(
     config: &Config,
     now: Option<Timestamp>,
 ) -> Result<u64, Error> {
-    let (mut rows, before) = (0, crate::audit::oldest_to_keep(config, now));
-    loop {
-        match storage.audit_sweep(&before, ROWS_PER_STEP).await? {
-            0 => return Ok(rows + crate::audit::trim(storage, config, ROWS_PER_STEP, PAUSE).await?),
-            swept => rows += swept,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    let before = crate::audit::oldest_to_keep(config, now);
+    let rows = until_done(|| storage.audit_sweep(&before, ROWS_PER_STEP)).await?;
+    Ok(rows + crate::audit::trim(storage, config, ROWS_PER_STEP, PAUSE).await?)
 }
 
 async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    let mut rows = 0;
-    loop {
-        let ended = storage.pubsub_end_subscriptions(now, SUBSCRIPTIONS_PER_STEP);
-        match ended.await? {
-            0 => return Ok(rows),
-            ended => rows += ended,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    until_done(|| storage.pubsub_end_subscriptions(now, SUBSCRIPTIONS_PER_STEP)).await
 }
 
 /// Deletes expired pubsub items.
@@ -327,14 +302,7 @@ async fn expire_items(storage: &dyn Storage, now: Timestamp) -> Result<u64, Erro
 }
 
 async fn expire_node_items(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u64, Error> {
-    let mut rows = 0;
-    loop {
-        match storage.pubsub_expire(node, ITEMS_PER_STEP, now).await? {
-            0 => return Ok(rows),
-            deleted => rows += deleted,
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
+    until_done(|| storage.pubsub_expire(node, ITEMS_PER_STEP, now)).await
 }
 
 #[cfg(test)]
