@@ -3,9 +3,8 @@
 //! session's mirror (its backup on another member). Only devices with push notifications are checked.
 //!
 //! The *queue* has the stanzas that the client has not acknowledged (XEP-0198). A message that is missing from it can still
-//! reach the session if it is a delivery *debt*: one that no client of the account has acknowledged yet. The account's *ledger*
-//! tracks the debts by their archive positions, and a session reads them from storage in a *catch-up*. Any other missing
-//! message is a gap, which the session records. A client that wants to resume waits for the result.
+//! reach the session if it is a delivery debt, which a catch-up reads from storage. Any other missing message is a gap, which
+//! the session records. A client that wants to resume waits for the result.
 
 use std::sync::Arc;
 
@@ -113,7 +112,7 @@ fn is_for(handle: &SessionHandle, row: &ArchivedRow) -> bool {
 }
 
 /// Reserves the undelivered message at `position` for this session, so that it gets the message even if another session reads
-/// it first. Returns false if another client has already acknowledged (*paid*) it, or if the ledger cannot keep it.
+/// it first. Returns false if another client has already paid it, or if the ledger cannot keep it.
 fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool {
     parts.sessions.with(handle.bare.as_str(), |entry| {
         let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {

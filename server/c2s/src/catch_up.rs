@@ -1,5 +1,4 @@
-//! XEP-0160: reads offline messages from storage, page by page. A stored message is *owed* to an account (a *debt*) until one of
-//! its clients acknowledges it. A session *catches up* by reading all owed messages.
+//! XEP-0160: reads offline messages from storage, page by page.
 
 use std::sync::Arc;
 

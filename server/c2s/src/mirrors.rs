@@ -1,7 +1,6 @@
 //! Holds mirrors: backup copies of the resumable sessions on other cluster members.
 //!
-//! A session's mirror is on the member that would take over its account. If the member that serves the session fails, the session
-//! is restored here, and its client can resume. Mirrors are grouped by *run*: one process of a member.
+//! If the member that serves a session fails, the session is restored here, and its client can resume.
 
 use std::collections::{HashMap, VecDeque};
 

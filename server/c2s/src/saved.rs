@@ -1,6 +1,5 @@
 //! The saved form of a session, from which it is restored after a restart, a move to another cluster member or a failover
-//! (XEP-0198 §5). A *debt* is the archive position of a message that the account has not acknowledged. A session's *home* is the
-//! member that serves it, and its *mirror* is a backup on another member.
+//! (XEP-0198 §5).
 //!
 //! `Saved` is stored as JSON, and has three parts: the counters and the *queue* of stream management, which holds the stanzas
 //! that the client has not acknowledged; the state that the client has set up, such as presence and carbons; and what the next

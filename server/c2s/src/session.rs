@@ -4,17 +4,9 @@
 //! from the client and writing to it never block each other.
 //!
 //! Stanzas from the client wait in the *inbox* until they are handled. Other tasks put stanzas for the client, and commands for
-//! the session (`Control`), into its *mailbox*. With stream management (XEP-0198), either side sends `<r/>` to request an
-//! acknowledgement, and the other answers with `<a/>`, whose `h` is the number of stanzas that it has handled.
+//! the session (`Control`), into its mailbox.
 //!
-//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* the debt. A *catch-up* reads
-//! the owed messages from storage and sends them. A disconnected session whose device has push notifications can *hibernate*,
-//! which means that it waits longer for its client to resume.
-//!
-//! In a cluster, the account belongs to a *slot*, which is served by one member, its *home*. A resumable session has a *mirror*:
-//! a backup on the member that would take over if the home failed. The session updates its mirror before it writes to the client,
-//! so that the mirror has counted every stanza that the client has. A session that has missed stanzas which nothing will send
-//! again has a *gap*, and cannot be resumed.
+//! The session updates its mirror before it writes to the client, so that the mirror has counted every stanza that the client has.
 
 mod acks;
 mod deadlines;
@@ -451,8 +443,7 @@ impl Session {
             Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
             Control::Overflow => return Progress::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
-                // `resume` is (new stream, request). Start to check whether the rooms to which the account has subscribed
-                // (MUC/Sub) can replay what the session has missed. The resumption waits for the result.
+                // The resumption waits for the result of this check.
                 self.check_replay(&resume.1);
                 if let Some(earlier) = self.pending_resume.replace(resume) {
                     tasks::spawn(bind::superseded(earlier.0));

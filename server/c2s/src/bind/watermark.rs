@@ -1,4 +1,4 @@
-//! Reads an account's *watermark* for its first session: the archive position up to which it has acknowledged all messages.
+//! Reads an account's watermark for its first session.
 
 use eider_core::sessions::ledger::Acknowledged;
 

@@ -1,9 +1,6 @@
-//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once. A stored
-//! message is *owed* to the account (a *debt*) until it is *paid*: acknowledged by the client or, without stream management,
-//! written to its socket.
+//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once.
 //!
-//! Owed messages are read from storage in a *catch-up*, while live stanzas wait. The session's *mirror* is its backup on
-//! another cluster member.
+//! Without stream management, a debt is paid once its message is written to the socket.
 
 use std::future::poll_fn;
 use std::sync::atomic::Ordering;
@@ -103,7 +100,7 @@ impl Session {
 
     /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas. A room's duplicate is dropped.
     pub(super) fn queue_output(&mut self, mut delivery: Delivery) {
-        // `position` is 0 unless the stanza is in a room's archive. The session's *seat* in that room records the last position
+        // `position` is 0 unless the stanza is in a room's archive. The session's seat in that room records the last position
         // received, which reveals the duplicates that a room can send after moving to another member.
         if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
             && !(self.handle).with_seats(|seats| {

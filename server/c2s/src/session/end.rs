@@ -1,14 +1,10 @@
-//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a *drain* the session is saved
-//! instead: the server is shutting down, or the account's slot is moving to another cluster member, its next *home*. See
+//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a *drain* the session is
+//! saved instead: the server is shutting down, or the account's slot is moving to its next home. See
 //! docs/develop/invariants.md, "When a session ends".
-//!
-//! A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. The account's *ledger* records which
-//! sessions hold which debts. A *gap* records that the session has missed stanzas. The session's *mirror* is its backup on
-//! another member.
 //!
 //! Stanzas that the client has not acknowledged can be in four places. The stream management queue (`sm`) has those that are
 //! queued for output or already sent. `client_state` holds stanzas back while the client is inactive (XEP-0352).
-//! `behind_catch_up` has those that wait until the *catch-up* has read the older owed messages from storage. The mailbox has
+//! `behind_catch_up` has those that wait until the catch-up has read the older owed messages from storage. The mailbox has
 //! those that the session has not read yet. `unregister` passes the stanzas of all four to the router as undelivered, while
 //! `save` collects them in the stream management queue, which is saved with the session.
 

@@ -1,8 +1,8 @@
-//! XEP-0386 §3.2: a Bind 2 client fetches its offline (*owed*) messages from the archive, instead of having them delivered.
+//! XEP-0386 §3.2: a Bind 2 client fetches its offline messages from the archive, instead of having them delivered.
 //!
-//! The specification tells the server to drop them at the binding, which loses every message that the client does not fetch. Here
-//! a message counts as delivered only when the client acknowledges its archive result. Offline delivery (the *catch-up*) waits a
-//! moment for the client's queries, and then delivers the rest as usual.
+//! The specification tells the server to drop them at the binding, which loses every message that the client does not fetch.
+//! Here a message counts as delivered only when the client acknowledges its archive result. The catch-up waits a moment for the
+//! client's queries, and then delivers the rest as usual.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -5,11 +5,11 @@
 //! `Gap::Messages` is worse: a message, a contact request or the user's removal from a room was missed. The session's mailbox
 //! records the worst gap so far. This file adds the gaps that two background checks find, and reacts to new ones.
 //!
-//! It also tracks whether a failover would cause a gap. The session's *mirror*, its backup on another cluster member, has only
-//! the stanzas that are in the queue of stream management (XEP-0198). Stanzas can wait in two places before they get there.
-//! Client state indication (XEP-0352) holds unimportant ones back while the client is inactive. And `behind_catch_up` keeps new
-//! ones while the *catch-up* reads older undelivered messages from storage. While a stanza that cannot be recovered waits in
-//! either place, the mirror is marked as having a gap.
+//! It also tracks whether a failover would cause a gap. The session's mirror has only the stanzas that are in the queue of
+//! stream management (XEP-0198). Stanzas can wait in two places before they get there. Client state indication (XEP-0352) holds
+//! unimportant ones back while the client is inactive. And `behind_catch_up` keeps new ones while the catch-up reads older
+//! undelivered messages from storage. While a stanza that cannot be recovered waits in either place, the mirror is marked as
+//! having a gap.
 //!
 //! A session *can hibernate* if it is resumable and its device has push notifications, which typically means a phone.
 

@@ -1,5 +1,4 @@
-//! Keeps a resumable session's *mirror* up to date. The mirror is a backup of the session on the successor (`Heir`): the cluster
-//! member that would take over the account if this one, its *home*, failed.
+//! Keeps a resumable session's mirror up to date.
 //!
 //! Stream management (XEP-0198) counts the stanzas in each direction, and a client can resume only if the server's counts cover
 //! its own. The session therefore updates the mirror before it writes to its client. Before each write, `send_mirror_update`
@@ -11,10 +10,6 @@
 //!
 //! An update usually carries only the counters and the newly sent stanzas. The rarely changing *state* (presence, flags and
 //! joined rooms) is added when the version of the session's handle has changed. A *whole* update replaces the entire mirror.
-//!
-//! A session that was restored from its mirror is `orphaned` until its client resumes. That field holds `sent`, the count of sent
-//! stanzas as it was restored, and `has_missed`, which says that the failed home may have been holding back presence for an
-//! inactive client. Such presence is lost, so it is sent again when the client resumes.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -93,10 +88,12 @@ impl Session {
             watch.limit_to_latest(uncounted);
         }
         *self.handle.resends.lock() = watch;
-        let (presence, events) = (orphaned.has_missed, false);
-        parts
-            .presence
-            .resend_missed(&self.handle, Missed { presence, events });
+
+        let missed = Missed {
+            presence: orphaned.has_missed,
+            events: false,
+        };
+        parts.presence.resend_missed(&self.handle, missed);
     }
 
     /// The failover state to save with the session, if its previous home failed recently. It is still returned for a while after
@@ -215,8 +212,7 @@ impl Session {
             }
         });
 
-        // A *seat* is the session's record of a joined room, and its `heard` is the archive position of the last message received
-        // there. That changes with each message, so the changed positions are sent separately from the state.
+        // A seat's `heard` changes with each message, so the changed positions are sent separately from the state.
         let mut heard = Vec::new();
         // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {
@@ -232,8 +228,8 @@ impl Session {
         if is_whole || version != last.version {
             let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
             saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
-            // If the session is holding stanzas that a failover would lose, the mirror gets a *gap*: a mark that the session has
-            // missed something. It keeps the client from resuming from this mirror without noticing the loss.
+            // If the session is holding stanzas that a failover would lose, the mirror gets a gap. It keeps the client from
+            // resuming from this mirror without noticing the loss.
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
             state = Some(MirrorState {

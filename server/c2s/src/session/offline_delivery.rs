@@ -1,10 +1,9 @@
-//! Delivers offline messages before any live ones. This *catch-up* reads them from storage in pages, as fast as the client takes
+//! Delivers offline messages before any live ones. A catch-up reads them from storage in pages, as fast as the client takes
 //! them.
 //!
-//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* it. A debt is identified by
-//! its position in the account's archive. The account's sessions share a *ledger*, which tracks in memory which sessions *hold*
-//! each debt, that is, have the message in their queues. A catch-up *claims* each message in the ledger before it sends it. The
-//! claim fails if the debt is paid or a connected session holds it, so the message is not delivered again.
+//! The account's ledger tracks in memory which sessions *hold* each debt, that is, have the message in their queues. A catch-up
+//! *claims* each message in the ledger before it sends it. The claim fails if the debt is paid or a connected session holds it,
+//! so the message is not delivered again.
 //!
 //! Some names use "hold" in other senses, unrelated to the ledger. `send_or_hold` sends a stanza, or delays it while the client
 //! says that it is inactive (XEP-0352). `held_since` is when a stanza began to be delayed, and `hold_for_fetch` delays a page.

@@ -8,8 +8,8 @@
 //! read.
 //!
 //! A resumption promises the client that nothing was lost, so the session ends instead in two cases. First, after a failover the
-//! session is restored from its *mirror*, a backup that may lack the latest stanzas, and the client's `h` may show that it has
-//! received such stanzas. Second, the session may have a *gap*: it has missed stanzas that nothing will send again.
+//! session is restored from its mirror, which may lack the latest stanzas, and the client's `h` may show that it has
+//! received such stanzas. Second, the session may have a gap.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, UNIX_EPOCH};
@@ -113,8 +113,6 @@ impl Session {
         let Some(sm) = self.sm.as_mut() else {
             return drop(failed.send(stream));
         };
-        // `paid` has the archive positions of the stored messages that `h` acknowledges. They need not be delivered again. The
-        // call fails if `h` counts more stanzas than were sent.
         let paid = match sm.acknowledge(h) {
             Ok(paid) => paid,
             Err(error) => {
@@ -160,7 +158,6 @@ impl Session {
 
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut stream: ClientStream, id: &str) {
-        // After a failover, the client may resend messages that were stored but not counted, so this starts duplicate detection.
         self.recover_after_failover(id);
         self.handle.set_peer(Some(stream.peer.ip()));
         if let Some(earlier) = self.meter.take() {
@@ -169,16 +166,14 @@ impl Session {
         self.handle.set_weight(stream.weight());
         self.attach(stream);
         self.acks.on_new_stream();
+
         self.parts.metrics.sessions_waiting.dec();
         self.prior_wait = Duration::ZERO;
-        // The session has a stream again, so `watch_sleep` ends any hibernation (the long wait of a device with push
-        // notifications). The zeros clear the start and the end of the wait. `note_waiting_changed` schedules an update of the
-        // mirror, and `note_progress` publishes how far the client has acknowledged, from which push notifications infer whether
-        // it is reachable.
         self.watch_sleep();
         self.set_waiting(0, 0);
         self.note_waiting_changed();
         self.note_progress();
+
         // A restored session must rediscover its client's pubsub interests, and reconnect to its subscribed rooms.
         self.parts.presence.resumed(&self.handle);
         self.parts

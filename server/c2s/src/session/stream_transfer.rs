@@ -1,5 +1,5 @@
-//! Moves a client's stream along with its session when the account moves to another cluster member (its next *home*). The stream
-//! is then *carried*: it stays connected, and the client notices only a pause.
+//! Moves a client's stream along with its session when the account moves to its next home. The stream is then *carried*: it
+//! stays connected, and the client notices only a pause.
 //!
 //! The session is saved and restored like a disconnected one, and its stream is then attached without any exchange with the
 //! client. On the previous home, the caller runs `detach_for_move`, saves the session, and runs `transfer_stream`. On the next
@@ -8,8 +8,7 @@
 //! A disconnected session needs stream management (XEP-0198) to queue the stanzas that arrive meanwhile, and a resumption id by
 //! which its stream finds it. A session that lacks either gets it for the duration of the move, without the client's knowledge.
 //!
-//! A *delivery debt* is the stored record that a message must still be delivered. With stream management, the client's
-//! acknowledgement *pays* (clears) it. Without, it is paid once the message has been written to the client's socket.
+//! Without stream management, a debt is paid once the message has been written to the client's socket.
 
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -1,10 +1,7 @@
 //! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
+//!
 //! Code that records a deadline also calls `wake_at`. Each time the timer fires, all deadlines are checked, so firing early is
 //! harmless.
-//!
-//! With stream management (XEP-0198), either side sends `<r/>` to request an acknowledgement. A session is *detached* while it
-//! has no connection and waits for its client to resume. A *probe* tests the connection of a silent client. A session is
-//! *congested* while much of its output is still unwritten.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -45,6 +42,7 @@ impl Session {
     }
 
     /// Handles the deadlines that have passed at `now`.
+    ///
     /// The client may leave the server's `<r/>` unanswered, which only restarts that timeout, unless so much is
     /// unacknowledged that it can get nothing more.
     fn handle_deadlines(&mut self, now: Instant) -> Progress {
