@@ -68,6 +68,7 @@ fn run_binding(
             negotiated = tokio::time::timeout_at(deadline, binding.negotiate()) => negotiated,
             () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
         };
+
         match negotiated {
             Ok(Outcome::Bound(handle)) => {
                 let is_leaving = binding.is_leaving();
@@ -83,6 +84,7 @@ fn run_binding(
                 {
                     let _ = handle.mailbox.control(Control::Kick(kick));
                 }
+
                 let bound = binding.bound_element(&handle).await;
                 let Binding {
                     stream,
@@ -94,6 +96,7 @@ fn run_binding(
                 if let Some((inline, bound)) = inline.zip(bound) {
                     session.complete_login(&inline, bound);
                 }
+
                 // The shutdown or slot move may have begun before this session was registered, so the session drains itself.
                 if is_leaving {
                     session.drain();
@@ -253,7 +256,6 @@ struct Binding {
     identity: Identity,
     /// The credentials of the login, for checking whether they were revoked since.
     login_basis: LoginBasis,
-    /// The offline messages that the account has acknowledged, as read from storage.
     watermark: Acknowledged,
     /// `None` for an anonymous login.
     account: Option<eider_storage::AccountId>,
@@ -278,6 +280,7 @@ impl Binding {
         if let Some(login) = &authenticated.login {
             eider_core::account::last_login::note(&parts.storage, login);
         }
+
         let watermark = authenticated
             .login
             .as_ref()
@@ -288,6 +291,7 @@ impl Binding {
         let transfer = authenticated.moved_session.take();
         let inline = authenticated.inline.take();
         let stream = Some(client_stream(authenticated));
+
         Binding {
             inline,
             resumed: None,
@@ -333,6 +337,7 @@ impl Binding {
         if let Some(outcome) = self.answer_inline().await {
             return outcome;
         }
+
         loop {
             let frame = match self.next_frame().await {
                 Ok(Some(frame)) => frame,
@@ -363,10 +368,9 @@ impl Binding {
             if let Some(frame) = stream.next_frame()? {
                 return Ok(Some(frame));
             }
-            if std::future::poll_fn(|cx| stream.poll_write(cx))
-                .await
-                .is_err()
-            {
+
+            let written = std::future::poll_fn(|cx| stream.poll_write(cx)).await;
+            if written.is_err() {
                 return Ok(None);
             }
             match std::future::poll_fn(|cx| stream.poll_read(cx)).await {
@@ -392,11 +396,8 @@ impl Binding {
                 Ok(self.on_resume(&element).await)
             }
             Received::Other(element) if element.is("enable", ns::SM) => {
-                self.send(
-                    failed(StanzaCondition::UnexpectedRequest)
-                        .to_xml()
-                        .as_bytes(),
-                );
+                let answer = failed(StanzaCondition::UnexpectedRequest);
+                self.send(answer.to_xml().as_bytes());
                 Ok(None)
             }
             Received::Other(_) => Err(StreamError::new(StreamCondition::UnsupportedStanzaType)),
@@ -405,14 +406,15 @@ impl Binding {
 
     /// RFC 6120 §7.1: before a resource is bound, the only stanza allowed is the bind request.
     async fn on_stanza(&mut self, stanza: &Stanza) -> Result<Option<Outcome>, StreamError> {
-        let request = stanza.kind() == Kind::Iq && stanza.iq_type() == Ok(IqType::Set);
-        let Some(bind) = request.then(|| stanza.child("bind", ns::BIND)).flatten() else {
+        let is_set = stanza.kind() == Kind::Iq && stanza.iq_type() == Ok(IqType::Set);
+        let Some(bind) = is_set.then(|| stanza.child("bind", ns::BIND)).flatten() else {
             return Err(StreamError::new(StreamCondition::NotAuthorized));
         };
         if stanza.id().is_none() {
             self.refuse(stanza, &StanzaError::new(StanzaCondition::BadRequest));
             return Ok(None);
         }
+
         match self.bind(&bind).await {
             Ok(handle) => {
                 let jid = Element::new("jid", ns::BIND).with_text(handle.full.as_str());
@@ -437,6 +439,7 @@ impl Binding {
     /// Chooses the resource for a bind request, applies `login.resource_conflict`, and registers the session.
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
         self.refresh_watermark().await;
+
         let requested = bind
             .child_text("resource", ns::BIND)
             .filter(|resource| !resource.is_empty());
@@ -449,12 +452,13 @@ impl Binding {
                 })?,
             None => random_resource(&account),
         };
+
         let config = self.parts.config.borrow().clone();
         let sessions = self.parts.sessions.of(account.as_str());
-        let replaces = sessions
+        let is_taken = sessions
             .iter()
             .any(|session| session.full == *full.as_str() && !self.is_same_client_session(session));
-        if replaces {
+        if is_taken {
             match config.login.resource_conflict {
                 ResourceConflict::ReplaceOld => {}
                 ResourceConflict::NewResource => full = random_resource(&account),
@@ -463,6 +467,7 @@ impl Binding {
                 }
             }
         }
+
         self.register_session(full, &config).await
     }
 
@@ -473,6 +478,7 @@ impl Binding {
         config: &Config,
     ) -> Result<Arc<SessionHandle>, StanzaError> {
         self.check_memory(&full, config)?;
+
         let peer = self.stream.as_ref().map(|stream| stream.peer.ip());
         let limit = config.limits.session_queue_bytes as usize;
         let handle = Arc::new(SessionHandle::new(
@@ -484,8 +490,8 @@ impl Binding {
         ));
         let max = config.limits.sessions_per_account as usize;
         insert_session(&self.parts.sessions, &handle, &self.watermark, max).await?;
+
         if let Some(account) = self.account {
-            // Decide whether the new session's messages must be checked for being resends from an earlier session.
             let unresumed = std::mem::take(&mut self.unresumed);
             let time = eider_base::clock::timestamp();
             let watch = self
@@ -496,6 +502,7 @@ impl Binding {
         }
         self.record_login_details(&handle);
         handle.set_device_password(self.login_basis.device_password);
+
         self.parts.metrics.session_added(handle.bare.domain());
         self.parts.metrics.sessions_started.inc();
         tracing::info!(
@@ -524,6 +531,7 @@ impl Binding {
         if matches!(resume, Resume::Asked { .. }) {
             handle.set_device_password(self.login_basis.device_password);
         }
+
         let resume = Control::Resume(Box::new((self.stream.take()?, resume)));
         match handle.mailbox.control(resume) {
             Ok(()) => {
@@ -545,6 +553,7 @@ impl Binding {
             self.send(failed(StanzaCondition::BadRequest).to_xml().as_bytes());
             return None;
         };
+
         let outcome = self.resume(previd, h, None).await;
         if outcome.is_none() {
             self.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
@@ -582,6 +591,7 @@ async fn insert_session(
                 return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
             }
         };
+
         let _ = holder.mailbox.control(command);
         // A session whose client has just reconnected ignores the eviction, so the next round may choose another session.
         let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;

@@ -1,6 +1,4 @@
 //! Input from the client: stanzas go into the inbox, and other elements (nonzas) are handled at once.
-//! A receipt or read marker can be *held*: it stays in the inbox, unrouted, until the next *tick* or until another kind of
-//! stanza follows. Ticks are times, at most 80 ms apart, at which all sessions start such work, so that it shares commits.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -58,6 +56,7 @@ impl Session {
                 },
             }
         }
+
         if progressed {
             Progress::Some
         } else {
@@ -71,7 +70,6 @@ impl Session {
     }
 
     fn poll_stream(&mut self, cx: &mut Context<'_>) -> Progress {
-        // `read_later` means that the socket was already found empty during this poll of the session.
         let Some(stream) = self.stream.as_mut().filter(|stream| !stream.read_later) else {
             return Progress::None;
         };
@@ -91,6 +89,7 @@ impl Session {
         let Some(stream) = self.stream.as_mut() else {
             return Progress::None;
         };
+
         let now = Instant::now();
         stream.last_read = now;
         let was_probed = self.deadlines.forget_ping();
@@ -100,6 +99,7 @@ impl Session {
             .about
             .read_at_seconds
             .store(seconds, Ordering::Relaxed);
+
         let verdict = stream.charge(bytes, now);
         if was_probed {
             // The timer is set to the probe's timeout, which may be later than the next probe.
@@ -163,6 +163,7 @@ impl Session {
         let Some(stream) = self.stream.as_ref() else {
             return Progress::None;
         };
+
         match Stanza::parse(bytes, &stream.context, stream.limits()) {
             Ok(stanza) => self.on_stanza(stanza),
             Err(error) => self.end_with_error(error.into()),
@@ -175,6 +176,7 @@ impl Session {
         self.host_counters.stanzas_in.of(stanza.kind()).inc();
         // The number of stanzas of this kind that the server has read before this one.
         let earlier_count = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
+
         // Without stream management, a client could not tell whether a held stanza was lost in a crash.
         if self.sm.is_some()
             && is_only_marker(&stanza)
@@ -184,6 +186,7 @@ impl Session {
             self.wake_at(Instant::now() + delay);
             return Progress::Some;
         }
+
         let read_at = earlier_count
             .is_multiple_of(TIMED_EVERY)
             .then(std::time::Instant::now);
@@ -202,6 +205,7 @@ impl Session {
         let Some(stream) = self.stream.as_ref() else {
             return Progress::None;
         };
+
         let element = match Element::parse(&bytes) {
             Ok(element) => element,
             // It may use a prefix from the stream header, which only the stanza parser knows.
@@ -212,6 +216,7 @@ impl Session {
                 };
             }
         };
+
         match (element.ns(), element.name()) {
             (ns::SM, "r") => self.on_ack_request(),
             (ns::SM, "a") => self.on_acknowledgement(&element),
@@ -271,6 +276,7 @@ impl Session {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
+
         let pending = self.inbox.counted();
         self.acks.on_request(sm.handled, pending);
 
@@ -309,17 +315,19 @@ impl Session {
         if !self.acks.has_due_answers() || self.handle.mailbox.has_message_error() {
             return Progress::None;
         }
+
         let due = self.acks.take_due_answers();
         if let (Some(sm), Some(stream)) = (&self.sm, self.stream.as_mut()) {
             let acknowledgement = format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled);
-            (0..due).for_each(|_| stream.send(acknowledgement.as_bytes()));
+            for _ in 0..due {
+                stream.send(acknowledgement.as_bytes());
+            }
             self.acks.on_answer_buffered();
         }
         Progress::Some
     }
 
-    /// Handles the client's `<a/>`, whose `h` is the number of stanzas that it has handled. The stored messages among them are
-    /// *paid*: they count as delivered to the account.
+    /// Handles the client's `<a/>`.
     fn on_acknowledgement(&mut self, element: &Element) -> Progress {
         let Some(sm) = self.sm.as_mut() else {
             return self.unsupported();
@@ -327,13 +335,14 @@ impl Session {
         let Some(h) = element.attr("h").and_then(|h| h.parse().ok()) else {
             return self.end_with_error(StreamError::new(StreamCondition::BadFormat));
         };
+
         fault::reached(Point::AcknowledgementRead);
         sm.is_request_pending = false;
         self.acks.on_request_answered();
+
         match sm.acknowledge(h) {
             Ok(paid) => {
-                // This counts the client's stanzas that were started while too much output was queued for it, and the session
-                // ends if there are too many. The acknowledgement shows that the client is reading, so the count starts again.
+                // The acknowledgement shows that the client is reading.
                 self.started_over_limit = 0;
                 // Push notifications depend on how far the client has acknowledged.
                 self.note_progress();
@@ -357,27 +366,27 @@ impl Session {
         if self.sm.is_some() {
             return failed(StanzaCondition::UnexpectedRequest);
         }
+
         let resume = config.stream_management.resume(request.max);
         let id = request.resume.then(|| {
             let now = clock::timestamp();
-            // `watch` is the state of duplicate detection, and `failed()` lists the sessions that this client failed to resume.
-            // The new id includes them, so that resends of their messages are still detected if this session is lost too.
+            // The new id names the sessions that this client failed to resume, so that resends of their messages are still
+            // detected if this session is lost too.
             let watch = self.handle.resends.lock();
             let resumables = &self.parts.resumables;
             resumables.register(&self.handle, now, watch.failed())
         });
         if id.is_some() {
             // If the device has push notifications, its session waits longer for a resumption.
-            (self.parts.presence.push).extend_resumption_soon(&self.handle);
+            self.parts
+                .presence
+                .push
+                .extend_resumption_soon(&self.handle);
         }
-        self.handle
-            .about
-            .stream_management
-            .store(true, Ordering::Relaxed);
-        self.handle
-            .about
-            .resumable
-            .store(id.is_some(), Ordering::Relaxed);
+
+        let about = &self.handle.about;
+        about.stream_management.store(true, Ordering::Relaxed);
+        about.resumable.store(id.is_some(), Ordering::Relaxed);
         self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
         self.begin_mirror();
         self.enabled(id.as_deref(), self.resume_time())
@@ -405,6 +414,7 @@ impl Session {
         if request.is_some_and(|request| request.inactive) {
             self.deactivate();
         }
+
         self.send(&inline.success(self.handle.full.as_str(), Some(&bound)));
         let config = self.parts.config.borrow().clone();
         if let Some(host) = config.host(self.handle.bare.domain()) {
@@ -429,6 +439,7 @@ impl Session {
             self.parts.presence.asleep(&self.handle);
             return Progress::Some;
         }
+
         // Without stream management, a stored message counts as delivered once it is written to the client's socket. If that
         // socket is on another cluster member, that member confirms the writes, and the stream can end before the session has
         // processed the last confirmation. Those messages are paid now, so that they are not delivered again.

@@ -10,8 +10,7 @@
 //! would never see an acknowledgement, so items start again, but all except messages are refused. If more than `inbox_stanzas`
 //! items start in this way without an acknowledgement, the session ends.
 //!
-//! A *tick* is one of the times, at most 80 ms apart, at which all sessions start work that can wait. Receipts and read markers
-//! can be *held* in the inbox until then, so that they share a commit. *Releasing* them lets them start earlier.
+//! Receipts and read markers can be held in the inbox until the next tick, so that they share a commit.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -31,6 +30,7 @@ impl Session {
         if self.must_finish_inbox() || self.is_inbox_half_full() {
             self.inbox.release();
         }
+
         let mut progressed = false;
         loop {
             progressed |= self.start_items();
@@ -38,6 +38,7 @@ impl Session {
             if self.started_over_limit > self.limits.inbox_stanzas {
                 return Progress::End(SessionEnd::Overflow);
             }
+
             match self.poll_head(cx) {
                 // While the head waits for its commit, a later message may be waiting for the external filters. Polling them here
                 // lets that message be routed without waiting for the commit.
@@ -52,8 +53,9 @@ impl Session {
                 Progress::End(end) => return Progress::End(end),
             }
         }
+
         // A new stream that wants to resume this session waits until the inbox is empty, and until the background checks for
-        // stanzas that the session has missed (*gaps*) have finished.
+        // gaps have finished.
         let is_checked = self.gaps.check.is_none() && self.gaps.replay_check.is_none();
         if self.inbox.is_empty() && self.pending_resume.is_some() && is_checked {
             if let Progress::End(end) = self.attach_pending_stream() {
@@ -61,14 +63,18 @@ impl Session {
             }
             progressed = true;
         }
-        // A move to another cluster member also waits for an empty inbox. `done` then reports whether the session can move.
-        let pending_move = self.pending_move.as_mut().filter(|_| self.inbox.is_empty());
-        if let Some(done) = pending_move.and_then(|pending| pending.done.take()) {
+
+        // A move to another cluster member also waits for an empty inbox.
+        if self.inbox.is_empty()
+            && let Some(pending) = self.pending_move.as_mut()
+            && let Some(done) = pending.done.take()
+        {
             let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
             return Progress::End(SessionEnd::Drained);
         }
+
         if progressed {
             Progress::Some
         } else {
@@ -83,7 +89,7 @@ impl Session {
     }
 
     /// Whether the client has left so much data unacknowledged that it gets no more until it acknowledges. Answers and other
-    /// stanzas are counted separately. `held_bytes` is the size of the latter, and is unrelated to the held items of the inbox.
+    /// stanzas are counted separately.
     pub(super) fn waits_for_acknowledgement(&self) -> bool {
         self.sm.is_some()
             && (self.is_answer_queue_full() || self.held_bytes() >= self.limits.queue_bytes / 2)
@@ -113,29 +119,31 @@ impl Session {
     /// Routes every item that may start, and returns whether there was one. While unread answers exceed the limit, all stanzas
     /// except messages are refused with `resource-constraint`.
     fn start_items(&mut self) -> bool {
-        let mut has_started = false;
         if !self.may_start_items() {
-            return has_started;
+            return false;
         }
+
+        let mut has_started = false;
         let is_over_limit = self.is_answer_queue_full();
-        // `turn` says whether earlier messages are still waiting for their commit. If so, the router sends even a message that
-        // needs no storing through the archive writer, so that it does not overtake them.
         while let Some((entry, turn)) = self.inbox.startable() {
             has_started = true;
             self.started_over_limit += usize::from(is_over_limit);
             if is_over_limit && entry.stanza.kind() != Kind::Message {
-                // Despite its name, this only answers with `resource-constraint`, which suits any kind of stanza.
+                // `resource-constraint` suits any kind of stanza.
                 self.parts.router.not_stored(&self.handle, &entry.stanza);
                 entry.state = State::Finished;
                 continue;
             }
-            let (router, stanza) = (&self.parts.router, &entry.stanza);
+
+            let router = &self.parts.router;
+            let stanza = &entry.stanza;
             // A stanza can be routed several times, but the external filters see it only once.
             let is_new = !std::mem::replace(&mut entry.is_filtered, true);
             if is_new && let Some(filter) = router.filter(&self.handle, stanza) {
                 entry.state = State::Filtering(filter);
                 continue;
             }
+
             entry.state = match router.route(&self.handle, stanza, turn) {
                 Step::Done => State::Finished,
                 Step::Committing(answer) => State::Committing(answer),
@@ -169,11 +177,13 @@ impl Session {
         let Some(Item::Stanza(entry)) = self.inbox.pop() else {
             return;
         };
+
         match completion {
             Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
             Completion::Handled | Completion::Reroute => {}
         }
+
         if let Some(read_at) = entry.read_at {
             let histogram = self.parts.metrics.stanza_seconds.of(entry.stanza.kind());
             histogram.observe(read_at.elapsed().as_secs_f64());
@@ -182,6 +192,7 @@ impl Session {
         if entry.stanza.kind() != Kind::Message {
             self.after_presence();
         }
+
         // Stream management counts only the stanzas that were read after it was enabled.
         if entry.counted {
             if !is_only_chat_state(&entry.stanza) {
@@ -199,8 +210,8 @@ impl Session {
             return;
         }
 
-        // In a cluster, an acknowledgement costs a round trip to the session's mirror, its backup on another member. One that
-        // covers only chat states can therefore wait for a tick.
+        // In a cluster, an acknowledgement costs a round trip to the session's mirror. One that covers only chat states can
+        // therefore wait for a tick.
         let can_wait = self.mirrored.is_some() && !self.acks.is_urgent();
         if can_wait && let Some(delay) = self.parts.ticks.delay(clock::timestamp()) {
             self.acknowledge_within(delay);

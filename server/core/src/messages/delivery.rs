@@ -1,8 +1,7 @@
 //! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
 //! (RFC 6121 §8.5, XEP-0280).
 //!
-//! The account's `Entry` has its sessions and its ledger (`sessions/ledger.rs`), which records the holders of each debt. If a
-//! session's mailbox has no room for a debt, the message stays in storage, and the session reads it from there later.
+//! If a session's mailbox has no room for a debt, the message stays in storage, and the session reads it from there later.
 //!
 //! A session *takes messages* if it is available with a non-negative priority. Only such a session gets messages for the bare
 //! JID, or reads debts from storage.
@@ -140,11 +139,11 @@ impl LocalDelivery {
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
     /// resources. `positions` are those of its committed rows.
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
-        // A message has a `receipt` if its sender is on another cluster member, which waits for this confirmation. Confirm first,
-        // so that the sender's member archives the message before a reply to it can arrive there.
+        // Confirm first, so that the sender's member archives the message before a reply to it can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
         }
+
         let stored = |outgoing: bool| {
             let rows = message.rows.iter().zip(positions);
             rows.into_iter()
@@ -156,6 +155,7 @@ impl LocalDelivery {
                     debt: row.debt,
                 })
         };
+
         let mut must_bounce = false;
         if let Some(recipients) = message.recipients {
             let stored = stored(false);
@@ -169,12 +169,14 @@ impl LocalDelivery {
             // Bounce if the resource has gone since the pipeline checked it, and the message is not stored for later delivery.
             must_bounce = !accepted && !stored.is_some_and(|stored| stored.debt);
         }
+
         if let Some(push) = &self.push {
             push.wake_for(message, positions);
         }
-        (self.sessions.hooks).delivered(&message.events, message.is_stored());
-        // The message is for a remote server. It has a sequence number if it was stored in the outbox until that server confirms
-        // it.
+        self.sessions
+            .hooks
+            .delivered(&message.events, message.is_stored());
+
         if let Some(outward) = message.outward {
             let outbound = Outbound {
                 stanza: message.stanza.clone(),
@@ -184,12 +186,14 @@ impl LocalDelivery {
                 self.bounce(&message.stanza, &error);
             }
         }
+
         // A message to the sender's own account needs no sent carbons: every resource already got it, directly or as a received
         // carbon.
         if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
-        // `notification` is the report of delivery that the sender has requested (XEP-0079). A bounce replaces it.
+
+        // A bounce replaces the report of delivery that the sender has requested (XEP-0079).
         if must_bounce {
             self.bounce_undelivered(&message.stanza);
         } else if let Some(notification) = &message.notification {
@@ -232,7 +236,8 @@ impl LocalDelivery {
                 let copy = carbons::sent(inner, &handle.bare, &handle.full);
                 let _ = handle.mailbox.push(Delivery::copy(copy));
             }
-            // `entry.copied` remembers the message, so that an error reply to it is copied too (XEP-0280 §6.1).
+
+            // An error reply to the message must be copied too (XEP-0280 §6.1).
             if wrapped.is_some() {
                 entry.copied.note(stanza);
             }
@@ -259,7 +264,7 @@ impl LocalDelivery {
             Kind::Iq => matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)),
             Kind::Presence => false,
         };
-        if let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() {
+        if bounces && let Some(reply) = error_reply(stanza, error) {
             self.reply(reply);
         }
     }
@@ -283,6 +288,7 @@ impl LocalDelivery {
         {
             return self.remote_domains.tell(reply);
         }
+
         let peers = &self.sessions.peers;
         match reply.to().and_then(|sender| peers.remote_slot(sender)) {
             Some(slot) => peers.send(slot, &messages::Bounce { error: reply }, drop),
@@ -344,7 +350,6 @@ impl Deliver for LocalDelivery {
         self.deliver(message, positions);
     }
 
-    /// Called if delivering a committed message has panicked. The message is stored, so a session can still read it from there.
     fn failed(&self, message: &Message, positions: &[i64]) {
         let rows = message.rows.iter().zip(positions);
         // Position 0 means that no row was written, because its owner has been removed.
@@ -353,18 +358,15 @@ impl Deliver for LocalDelivery {
         }
     }
 
-    /// The rows that record the message's push notifications as pending. They are committed with the message.
     fn markers(&self, message: &Message) -> Vec<PushDue> {
         let markers = self.push.as_ref().map(|push| push.markers_for(message));
         markers.unwrap_or_default()
     }
 
-    /// Takes the acknowledgements that have changed since the writer last stored them.
     fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
         self.sessions.take_dirty_ledgers()
     }
 
-    /// The account's watermark: the position up to which its clients have acknowledged everything, or 0 if that is unknown.
     fn acknowledged(&self, bare: &str, account: AccountId) -> i64 {
         self.sessions.with(bare, |entry| {
             // After an account is removed and its name registered again, the ledger may belong to the other account.
@@ -376,7 +378,6 @@ impl Deliver for LocalDelivery {
         })
     }
 
-    /// The outbox sequence number for the next message to this remote domain.
     fn number(&self, domain: &str) -> i64 {
         self.remote_domains.number(domain)
     }
@@ -400,14 +401,17 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
         targets.extend(highest_priority(connected, stanza));
     }
+
     let mut accepted = false;
-    let (mut holders, mut overflowed) = (Holders::new(), Holders::new());
+    let mut holders = Holders::new();
+    let mut overflowed = Holders::new();
     for handle in &targets {
         // The session has already read the message from storage, between the commit and this delivery.
         if debt.is_some_and(|position| entry.ledger.can_skip_live(position, handle.key)) {
             accepted = true;
             continue;
         }
+
         let delivery = Delivery {
             debt,
             ..Delivery::direct(stanza.clone())
@@ -436,13 +440,15 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             Err(Refused::Full | Refused::Closed) => {}
         }
     }
+
     if accepted && (incoming.carbons || entry.copied.is_answered_by(stanza)) {
         holders.extend(received_carbons(entry, &targets, stanza, debt));
     }
+
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
         for handle in targets.iter().filter(|one| overflowed.contains(&one.key)) {
-            // `leave` keeps the debt unpaid until this session has read it from storage too. If the ledger cannot record that,
+            // The debt must stay unpaid until this session has read it from storage too. If the ledger cannot record that,
             // another session's acknowledgement may clear the debt first, which leaves a gap.
             let is_recorded = entry.ledger.leave(position, handle.key);
             if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
@@ -470,6 +476,7 @@ fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets 
     {
         return smallvec![handle.clone()];
     }
+
     match incoming.recipients {
         Recipients::Everyone => {
             let recipients = sessions.iter().filter(|handle| handle.takes_messages());
@@ -516,8 +523,9 @@ fn received_carbons(
         if already_sent || is_target() || handle.denies_message(stanza) {
             continue;
         }
+
         let copy = carbons::received(stanza, &handle.bare, &handle.full);
-        let debt = debt.filter(|_| handle.takes_messages());
+        let debt = if handle.takes_messages() { debt } else { None };
         let copy = Delivery {
             debt,
             ..Delivery::copy(copy)

@@ -297,6 +297,7 @@ impl WriterTask {
             let mut lingers_until = Instant::now();
             while let Some(mut batch) = self.next_batch(lingers_until).await {
                 self.pulse.record_iteration(Instant::now());
+
                 // Watermarks must be written even if the queue is never empty.
                 if ledger_due <= Instant::now() {
                     ledger_due = Instant::now() + self.ledger_period;
@@ -307,9 +308,9 @@ impl WriterTask {
                     let _ = tokio::time::timeout_at(ledger_due, self.queue.changed()).await;
                     continue;
                 }
+
                 let barriers = std::mem::take(&mut batch.barriers);
-                // Whether the batch has anything but senders' copies, so that a recipient gets a message.
-                let delivers = batch.messages.iter().any(|one| !one.is_retried);
+                let has_recipients = batch.messages.iter().any(|one| !one.is_retried);
                 let urgent = batch.messages.iter().filter(|one| one.is_urgent()).count();
                 let started = Instant::now();
                 if !self.write(batch).await {
@@ -320,16 +321,18 @@ impl WriterTask {
                 for settled in barriers {
                     let _ = settled.send(());
                 }
+
                 let now = Instant::now();
-                if delivers {
+                if has_recipients {
                     lingers_until = now + LINGER;
                 }
-                if let Some(pause) =
-                    commit_delay::pause_after(urgent, now - started).filter(|_| self.is_member)
+                if self.is_member
+                    && let Some(pause) = commit_delay::pause_after(urgent, now - started)
                 {
                     tokio::time::sleep_until(now + pause).await;
                 }
             }
+
             // The server is stopping. Store the last watermarks, so that acknowledged messages are not delivered again.
             let mut paid = std::mem::take(&mut self.paid);
             paid.extend(self.deliver.paid());
@@ -357,12 +360,14 @@ impl WriterTask {
             self.deliver_batch(batch.messages, &[]);
             return true;
         }
+
         let started = Instant::now();
         let outcome = match self.storage.archive_commit(commit).await {
             Ok(positions) => Ok(positions),
             Err(CommitError::Failed(error)) => Err(error),
             Err(CommitError::Unknown(unknown)) => self.resolve(&unknown).await,
         };
+
         self.metrics
             .commit_seconds
             .observe(started.elapsed().as_secs_f64());
@@ -375,6 +380,7 @@ impl WriterTask {
             Outcome::Failed
         };
         self.pulse.note(commit_outcome, Instant::now());
+
         match outcome {
             Ok(positions) => {
                 fault::reached(Point::Committed);
@@ -385,6 +391,7 @@ impl WriterTask {
             Err(error) => {
                 warn!(%error, messages = batch.messages.len(), "cannot store messages in the database");
                 self.metrics.commit_failures.inc();
+
                 let may_retry = may_succeed_later(&error) && !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
                 let (retried, refused): (Vec<_>, Vec<_>) =
@@ -394,6 +401,7 @@ impl WriterTask {
                 refuse(refused, &error);
                 self.queue.put_back(retried);
                 self.paid.extend(batch.paid);
+
                 // The commit may have failed only after a long timeout, during which the queued messages have waited too. Refuse
                 // all of them, whatever their age, instead of letting them wait for another attempt. Senders' copies stay queued.
                 self.queue.refuse_older(Duration::ZERO);
@@ -423,6 +431,7 @@ impl WriterTask {
         // Two devices can retract the same message at once, but its row must be replaced by a tombstone only once.
         commit.tombstones.sort_by_key(|one| (one.owner.0, one.pos));
         commit.tombstones.dedup_by_key(|one| (one.owner.0, one.pos));
+
         let stored = stored.filter(|message| message.is_stored());
         commit.complete_events = event_ids::completion(stored.clone(), &*self.deliver);
         for stored in stored {
@@ -432,6 +441,7 @@ impl WriterTask {
                 bytes: stored.stanza.as_bytes().clone(),
                 text: stored.text.clone(),
             });
+
             let acknowledged = |bare: &str, account| self.deliver.acknowledged(bare, account);
             let rows = stored.rows.iter();
             commit
@@ -439,8 +449,9 @@ impl WriterTask {
                 .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
             commit.push_due.extend(self.deliver.markers(stored));
             commit.hook_events.extend_from_slice(&stored.events);
-            let kept = stored.outward.and_then(RemoteDelivery::outbox_seq);
-            commit.outbox.extend(kept.map(|seq| OutboxRow {
+
+            let outbox_seq = stored.outward.and_then(RemoteDelivery::outbox_seq);
+            commit.outbox.extend(outbox_seq.map(|seq| OutboxRow {
                 seq,
                 from: stored.from.domain().to_owned(),
                 to: stored.to.domain().to_owned(),
@@ -448,6 +459,7 @@ impl WriterTask {
                 at: now,
             }));
         }
+
         commit.is_compact = (self.is_compact)();
         commit.watermarks = batch
             .paid
@@ -460,17 +472,18 @@ impl WriterTask {
     /// Delivers the messages and answers their senders. `positions` has the positions of all their rows, in the same order.
     fn deliver_batch(&self, messages: Vec<Submission>, positions: &[Position]) {
         let mut rest = positions;
-        let mut own = Vec::with_capacity(2);
+        let mut row_positions = Vec::with_capacity(2);
         for submission in messages {
-            let (mine, others) = rest.split_at(submission.message.rows.len().min(rest.len()));
-            rest = others;
-            own.clear();
-            own.extend(mine.iter().map(|position| position.0));
-            self.committed(&submission.message, &own);
+            let (own, later) = rest.split_at(submission.message.rows.len().min(rest.len()));
+            rest = later;
+            row_positions.clear();
+            row_positions.extend(own.iter().map(|position| position.0));
+
+            self.committed(&submission.message, &row_positions);
             fault::reached(Point::Routed);
-            let _ = submission
-                .done
-                .send(Ok(own.last().copied().unwrap_or_default()));
+
+            let last = row_positions.last().copied().unwrap_or_default();
+            let _ = submission.done.send(Ok(last));
         }
     }
 

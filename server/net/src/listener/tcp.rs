@@ -37,6 +37,7 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
     let settings = listeners.accepting(listener).ok_or_else(invalid)?;
     let ipv6_only = listeners.is_ipv6_only(listener);
     let addresses = settings.socket_addresses().ok_or_else(invalid)?;
+
     let mut last_error = invalid();
     for address in addresses {
         match bind_address(address, ipv6_only) {
@@ -53,6 +54,7 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
             }
             Err(error) => last_error = error,
         }
+
         // Fall back to IPv4 only if IPv6 is unavailable, not if the port is in use.
         if last_error.kind() == io::ErrorKind::AddrInUse {
             break;
@@ -92,6 +94,7 @@ pub fn bind_address(address: SocketAddr, ipv6_only: bool) -> io::Result<TcpListe
     } else {
         TcpSocket::new_v4()
     }?;
+
     socket.set_reuseaddr(true)?;
     if address.is_ipv6() {
         rustix::net::sockopt::set_ipv6_v6only(
@@ -99,6 +102,7 @@ pub fn bind_address(address: SocketAddr, ipv6_only: bool) -> io::Result<TcpListe
             ipv6_only || !address.ip().is_unspecified(),
         )?;
     }
+
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
@@ -117,7 +121,8 @@ impl Bound {
         per_second: impl Fn() -> u32,
         mut on_accept: impl FnMut(TcpStream, SocketAddr),
     ) {
-        let (mut window_start, mut accepted) = (Instant::now(), 0);
+        let mut window_start = Instant::now();
+        let mut accepted = 0;
         let mut socket = self.socket;
         loop {
             let incoming = tokio::select! {
@@ -129,6 +134,7 @@ impl Bound {
                     continue;
                 }
             };
+
             match incoming {
                 Ok((socket, peer)) => {
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
@@ -142,10 +148,13 @@ impl Bound {
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }
             }
-            let (elapsed, per_second) = (window_start.elapsed(), per_second());
+
+            let elapsed = window_start.elapsed();
+            let limit = per_second();
             if elapsed >= SECOND {
-                (window_start, accepted) = (Instant::now(), 0);
-            } else if per_second != 0 && accepted >= per_second {
+                window_start = Instant::now();
+                accepted = 0;
+            } else if limit != 0 && accepted >= limit {
                 tokio::time::sleep(SECOND - elapsed).await;
             }
         }

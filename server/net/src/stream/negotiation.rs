@@ -56,6 +56,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
             }
         };
         let _before_login = Counted::new(&parts.metrics.connections_before_login);
+
         let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
         // A client that has been sent a registration form gets more time, so that its user can fill the form in.
         let has_form = AtomicBool::new(false);
@@ -64,6 +65,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
             tokio::time::sleep_until(Instant::from_std(deadline)).await;
             tokio::time::sleep(extension()).await;
         };
+
         let mut negotiation =
             Negotiation::new(parts, config, accepted, pre_login_permit, &has_form);
         let outcome = tokio::select! {
@@ -71,6 +73,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
             () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
             () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
         };
+
         match outcome {
             Ok(negotiated) => negotiation.finish(negotiated, deadline + extension()),
             Err(end) => {
@@ -104,6 +107,7 @@ pub async fn handshake(
         }
         Err(error) => error,
     };
+
     parts.metrics.tls_failures.inc();
     match error {
         HandshakeError::Io(error) => tracing::debug!(%peer, %error, "TLS handshake failed"),
@@ -153,7 +157,7 @@ pub(super) struct Negotiation<'a> {
     host: Option<String>,
     stream_id: String,
     /// Whether the current stream's header has been answered.
-    header_sent: bool,
+    is_header_sent: bool,
 }
 
 impl<'a> Negotiation<'a> {
@@ -165,24 +169,30 @@ impl<'a> Negotiation<'a> {
         has_form: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
-        // A `Carried` stream runs over WebSocket or BOSH. It gets no channel binding by default, because browsers cannot use it.
+        // WebSocket and BOSH get no channel binding by default, because browsers cannot use it.
         let is_web = matches!(accepted.start, Start::Secured(Secured::Carried(_), ..));
         let allows_channel_binding = !is_web || config.login.websocket_channel_binding;
-        let (socket, tls_mode, tls, bindings) = match accepted.start {
-            Start::Clear(socket) => (Socket::Plain(socket), Some(TlsMode::Starttls), None, None),
-            Start::Tls(socket) => (Socket::Plain(socket), Some(TlsMode::Direct), None, None),
-            Start::Secured(socket, tls, bindings) => {
-                (Socket::Secured(socket), None, Some(tls), Some(bindings))
+
+        let mut tls = None;
+        let mut bindings = ChannelBindings::default();
+        let (socket, tls_mode) = match accepted.start {
+            Start::Clear(socket) => (Socket::Plain(socket), Some(TlsMode::Starttls)),
+            Start::Tls(socket) => (Socket::Plain(socket), Some(TlsMode::Direct)),
+            Start::Secured(socket, info, available) => {
+                tls = Some(info);
+                if allows_channel_binding {
+                    bindings = available;
+                }
+                (Socket::Secured(socket), None)
             }
         };
+
         Negotiation {
             connection: Connection::new(socket, framing, pre_login_permit, config.limits.clone()),
             parts,
             config,
             peer: accepted.peer,
-            bindings: bindings
-                .filter(|_| allows_channel_binding)
-                .unwrap_or_default(),
+            bindings,
             tls,
             is_web,
             context: StreamContext::default(),
@@ -196,7 +206,7 @@ impl<'a> Negotiation<'a> {
             permit: accepted.connection,
             host: None,
             stream_id: String::new(),
-            header_sent: false,
+            is_header_sent: false,
         }
     }
 
@@ -208,6 +218,7 @@ impl<'a> Negotiation<'a> {
             Some(TlsMode::Starttls) => self.starttls(&config).await?,
             None => {}
         }
+
         let host = self.open(&config).await?;
         let hashes = self.scram_hashes(host).await?;
         let mut offer = Offer::new(
@@ -222,9 +233,14 @@ impl<'a> Negotiation<'a> {
         if !missing_keys.is_empty() {
             offer.keep_scram(&super::offered_hashes(&config, missing_keys));
         }
-        let register = self.offers_registration(host);
-        self.connection
-            .send(&features::before_login(&offer, &config, host, register));
+        let offers_registration = self.offers_registration(host);
+        self.connection.send(&features::before_login(
+            &offer,
+            &config,
+            host,
+            offers_registration,
+        ));
+
         // Note the number of revocations before the login reads the account, then add the credentials that the login used. With
         // these, the session can detect that they were revoked before it was bound.
         let basis = LoginBasis::before(&self.parts.revocations);
@@ -234,6 +250,7 @@ impl<'a> Negotiation<'a> {
         if let Some((login, id)) = verified.login.as_ref().zip(verified.device_password) {
             super::device_password::record_use(self.parts, login, id).await;
         }
+
         if self.profile == Profile::Classic {
             self.restart();
             self.open_after_login(&config, host, &verified).await?;
@@ -245,6 +262,7 @@ impl<'a> Negotiation<'a> {
                 .send(&features::after_login(&config, host, &extra_features));
         }
         self.connection.flush().await?;
+
         Ok(Negotiated {
             verified,
             basis,
@@ -256,6 +274,7 @@ impl<'a> Negotiation<'a> {
     async fn starttls(&mut self, config: &Config) -> Result<(), NegotiationEnd> {
         let host = self.open(config).await?;
         self.connection.send(&features::before_tls());
+
         loop {
             let element = match self.received().await? {
                 Received::Other(element) => element,
@@ -267,17 +286,20 @@ impl<'a> Negotiation<'a> {
             if !element.is("auth", ns::SASL) {
                 return Err(stream_error(StreamCondition::NotAuthorized));
             }
+
             // Answer a login before TLS with `encryption-required` (RFC 6120 §6.5.4).
             let required = Element::new("encryption-required", ns::SASL);
             let failure = Element::new("failure", ns::SASL).with_child(required);
             self.connection.send(&failure.to_xml());
             self.count_failure(None)?;
         }
+
         if !self.connection.buffered.trim_ascii().is_empty() {
             // An attacker could have injected clear text after the request (RFC 6120 §5.4.3.3).
             let text = "unexpected data after the STARTTLS request";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
         }
+
         let certificates = self.parts.tls.current();
         if certificates
             .for_domain(&host.name)
@@ -288,6 +310,7 @@ impl<'a> Negotiation<'a> {
                 .send(&Element::new("failure", ns::TLS).to_xml());
             return Err(NegotiationEnd::Closed);
         }
+
         self.connection
             .send(&Element::new("proceed", ns::TLS).to_xml());
         self.connection.flush().await?;
@@ -301,9 +324,11 @@ impl<'a> Negotiation<'a> {
         else {
             return Err(NegotiationEnd::Gone);
         };
+
         let by_starttls = matches!(kind, TlsKind::Starttls { .. });
         let done = handshake(self.parts, socket, self.peer, kind).await;
         let (stream, info, bindings) = done.ok_or(NegotiationEnd::Gone)?;
+
         self.connection.socket = Socket::Secured(Secured::Tls(stream));
         self.bindings = bindings;
         self.tls = Some(TlsInfo {
@@ -322,6 +347,7 @@ impl<'a> Negotiation<'a> {
         }
         header.check(ns::CLIENT)?;
         let host = host?;
+
         self.context = header.context();
         // RFC 6120 §4.7.2: the response is addressed to the client's `from`, if there is one.
         let from = header
@@ -361,7 +387,7 @@ impl<'a> Negotiation<'a> {
     }
 
     fn answer_header(&mut self, to: Option<&str>) {
-        self.header_sent = true;
+        self.is_header_sent = true;
         let header = self.response_header(to);
         self.connection.send(&header);
     }
@@ -376,6 +402,7 @@ impl<'a> Negotiation<'a> {
             id: Some(&self.stream_id),
             lang: Some("en"),
         };
+
         let mut out = String::new();
         write_open(&mut out, &open);
         out
@@ -390,6 +417,7 @@ impl<'a> Negotiation<'a> {
                 Frame::Close => return Err(NegotiationEnd::Closed),
                 Frame::Open(_) => return Err(stream_error(StreamCondition::BadFormat)),
             };
+
             let limits = limits_before_login(&self.config);
             let received = Received::parse(bytes, &self.context, &limits)?;
             let Received::Other(element) = &received else {
@@ -398,6 +426,7 @@ impl<'a> Negotiation<'a> {
             if !element.is("enable", ns::SM) && !element.is("resume", ns::SM) {
                 return Ok(received);
             }
+
             let condition = StanzaCondition::UnexpectedRequest.as_str();
             let condition = Element::new(condition, ns::STANZA_ERRORS);
             let failed = Element::new("failed", ns::SM).with_child(condition);
@@ -416,15 +445,16 @@ impl<'a> Negotiation<'a> {
 
     fn restart(&mut self) {
         self.connection.restart(limits_before_login(&self.config));
-        self.header_sent = false;
+        self.is_header_sent = false;
     }
 
     /// Closes the stream with the reason. A stream header is sent first if there was none yet (RFC 6120 §4.9.1.2).
     async fn end(&mut self, end: NegotiationEnd) {
         let mut output = String::new();
-        if !self.header_sent && !matches!(end, NegotiationEnd::Gone) {
+        if !self.is_header_sent && !matches!(end, NegotiationEnd::Gone) {
             output.push_str(&self.response_header(None));
         }
+
         let error = match end {
             NegotiationEnd::Gone => return,
             NegotiationEnd::Closed => {
@@ -438,6 +468,7 @@ impl<'a> Negotiation<'a> {
                     .limit(refusal.as_str())
             }
         };
+
         self.parts.metrics.stream_error(&error);
         tracing::debug!(peer = %self.peer, %error, "stream ended before login");
         output.push_str(&stream::stream_error(&error));
@@ -461,11 +492,12 @@ impl<'a> Negotiation<'a> {
             inline,
             ..
         } = verified;
-        // The account and the IP address select the traffic class, whose rate limits the `Meter` enforces.
+
         let subject = identity.subject(Some(self.peer.ip()));
         let class = self.parts.policy.class(&subject);
         let mut framer: Framer = self.connection.framer;
         framer.set_limits(limits_after_login(&self.config));
+
         Some(Authenticated {
             transport: Transport::new(socket, (self.permit, session), self.parts.may_write.clone()),
             framer,
