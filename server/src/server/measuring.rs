@@ -24,7 +24,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     health::publish_queue_metrics(metrics, &core.parts.sessions);
     health::publish_pool_metrics(metrics, storage.clone());
     // Register the metrics of the archive writer.
-    core.parts.writer.show(metrics);
+    core.parts.writer.register_metrics(metrics);
     memory::start(setup);
     tokens::start(setup, storage.clone());
 

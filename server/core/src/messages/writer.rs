@@ -9,9 +9,9 @@
 //! heavier messages are written first, and if it is full, lighter ones are refused first.
 //!
 //! In a cluster, a message to another member takes two commits. The recipient's member stores and delivers it, and then the
-//! sender's member stores the *sender's copy* for the sender's own archive. Such a copy has `is_retried` set, and differs in two
-//! ways. It is retried instead of refused, because the sender would otherwise resend a message that has arrived. And since no
-//! recipient waits for it, it may *linger*: wait briefly to share the commit of another message.
+//! sender's member stores the *sender's copy* for the sender's own archive. Such a copy differs in two ways. It is retried
+//! instead of refused, because the sender would otherwise resend a message that has arrived. And since no recipient waits for
+//! it, it may *linger*: wait briefly to share the commit of another message.
 
 mod commit_delay;
 mod event_ids;
@@ -79,8 +79,8 @@ pub struct Submission {
     pub done: oneshot::Sender<Stored>,
     /// The weight of its sender's traffic class.
     weight: u32,
-    /// Whether it is a sender's copy, which is retried instead of refused ([`Writer::submit_until_stored`]).
-    is_retried: bool,
+    /// A sender's copy is retried instead of refused ([`Writer::submit_until_stored`]).
+    is_sender_copy: bool,
 }
 
 /// The writer's interface to delivery, implemented in `messages/delivery.rs`.
@@ -108,13 +108,13 @@ pub trait Deliver: Send + Sync {
 impl Submission {
     /// Whether it keeps its place in the queue instead of being refused: it is a sender's copy, and somebody still waits for it.
     fn must_stay_queued(&self) -> bool {
-        self.is_retried && !self.done.is_closed()
+        self.is_sender_copy && !self.done.is_closed()
     }
 
     /// Whether it counts towards the load that makes a cluster member pause between commits. A sender's copy does not, because no
     /// recipient waits for it. Delivery receipts and read markers do not, because they come in bursts even on an idle server.
     fn is_urgent(&self) -> bool {
-        !self.is_retried && !is_only_marker(&self.message.stanza)
+        !self.is_sender_copy && !is_only_marker(&self.message.stanza)
     }
 
     /// Reports that the message is certainly not stored, so the sender can retry.
@@ -127,7 +127,7 @@ impl Submission {
 #[derive(Clone)]
 pub struct Writer {
     closer: Arc<QueueCloser>,
-    pulse: Arc<Heartbeat>,
+    heartbeat: Arc<Heartbeat>,
     metrics: Arc<Metrics>,
 }
 
@@ -135,7 +135,7 @@ pub struct Writer {
 #[derive(Clone)]
 pub struct WeakWriter {
     closer: Weak<QueueCloser>,
-    pulse: Arc<Heartbeat>,
+    heartbeat: Arc<Heartbeat>,
     metrics: Arc<Metrics>,
 }
 
@@ -144,7 +144,7 @@ impl WeakWriter {
     pub fn upgrade(&self) -> Option<Writer> {
         Some(Writer {
             closer: self.closer.upgrade()?,
-            pulse: self.pulse.clone(),
+            heartbeat: self.heartbeat.clone(),
             metrics: self.metrics.clone(),
         })
     }
@@ -172,7 +172,7 @@ pub struct WriterTask {
     pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
     /// Whether other members write to the same database, so that commits are spaced out under load.
     pub is_member: bool,
-    pulse: Arc<Heartbeat>,
+    heartbeat: Arc<Heartbeat>,
     queue: Arc<Queue>,
     metrics: Arc<Metrics>,
 }
@@ -187,7 +187,7 @@ impl Writer {
         queue_max_bytes: u64,
     ) -> (Writer, WriterTask) {
         let queue = Queue::new(queue_max, queue_max_bytes);
-        let pulse = Arc::new(Heartbeat::new(Instant::now()));
+        let heartbeat = Arc::new(Heartbeat::new(Instant::now()));
         let task = WriterTask {
             storage,
             deliver,
@@ -195,13 +195,13 @@ impl Writer {
             ledger_period: LEDGER_PERIOD,
             is_compact: Box::new(|| false),
             is_member: false,
-            pulse: pulse.clone(),
+            heartbeat: heartbeat.clone(),
             queue: queue.clone(),
             metrics: metrics.clone(),
         };
         let writer = Writer {
             closer: Arc::new(QueueCloser(queue)),
-            pulse,
+            heartbeat,
             metrics,
         };
         (writer, task)
@@ -211,20 +211,20 @@ impl Writer {
     pub fn weak(&self) -> WeakWriter {
         WeakWriter {
             closer: Arc::downgrade(&self.closer),
-            pulse: self.pulse.clone(),
+            heartbeat: self.heartbeat.clone(),
             metrics: self.metrics.clone(),
         }
     }
 
     /// Registers the queue with the metrics. This does not keep the writer alive.
-    pub fn show(&self, metrics: &Metrics) {
+    pub fn register_metrics(&self, metrics: &Metrics) {
         let queue = self.closer.0.clone();
         metrics.on_scrape(move |metrics| queue.measure(metrics));
     }
 
     /// The writer's heartbeat, for health checks. It does not keep the writer alive.
     pub fn heartbeat(&self) -> Arc<Heartbeat> {
-        self.pulse.clone()
+        self.heartbeat.clone()
     }
 
     /// Submits a message with the weight of its sender's traffic class. The answer comes after delivery. It is an error if the
@@ -246,14 +246,20 @@ impl Writer {
         self.push(own, weight, done, true);
     }
 
-    fn push(&self, message: Message, weight: u32, done: oneshot::Sender<Stored>, is_retried: bool) {
+    fn push(
+        &self,
+        message: Message,
+        weight: u32,
+        done: oneshot::Sender<Stored>,
+        is_sender_copy: bool,
+    ) {
         fault::reached(Point::Queued);
         let submission = Submission {
             message,
             since: Instant::now(),
             done,
             weight,
-            is_retried,
+            is_sender_copy,
         };
         if let Some(limit) = self.closer.0.push(submission) {
             self.metrics.refused(limit);
@@ -296,7 +302,7 @@ impl WriterTask {
             let mut ledger_due = Instant::now() + self.ledger_period;
             let mut lingers_until = Instant::now();
             while let Some(mut batch) = self.next_batch(lingers_until).await {
-                self.pulse.record_iteration(Instant::now());
+                self.heartbeat.record_iteration(Instant::now());
 
                 // Watermarks must be written even if the queue is never empty.
                 if ledger_due <= Instant::now() {
@@ -310,7 +316,7 @@ impl WriterTask {
                 }
 
                 let barriers = std::mem::take(&mut batch.barriers);
-                let has_recipients = batch.messages.iter().any(|one| !one.is_retried);
+                let has_recipients = batch.messages.iter().any(|one| !one.is_sender_copy);
                 let urgent = batch.messages.iter().filter(|one| one.is_urgent()).count();
                 let started = Instant::now();
                 if !self.write(batch).await {
@@ -379,7 +385,7 @@ impl WriterTask {
         } else {
             Outcome::Failed
         };
-        self.pulse.note(commit_outcome, Instant::now());
+        self.heartbeat.note(commit_outcome, Instant::now());
 
         match outcome {
             Ok(positions) => {
@@ -508,7 +514,7 @@ impl WriterTask {
     async fn resolve(&self, unknown: &Unknown) -> Result<Vec<Position>, eider_storage::Error> {
         warn!("the outcome of a commit is unknown; checking the database");
         loop {
-            self.pulse.note(Outcome::Unknown, Instant::now());
+            self.heartbeat.note(Outcome::Unknown, Instant::now());
             match self.storage.archive_resolve(unknown).await {
                 Ok(Some(positions)) => return Ok(positions),
                 Ok(None) => {
@@ -529,7 +535,7 @@ impl WriterTask {
 impl Drop for WriterTask {
     /// Reports the exit to health checks, even after a panic or a cancellation.
     fn drop(&mut self) {
-        self.pulse.end();
+        self.heartbeat.end();
     }
 }
 

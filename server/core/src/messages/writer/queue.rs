@@ -5,11 +5,11 @@
 //! inboxes fill up and their sockets are not read. A message is refused if it waits too long. If the queue is full, the newest
 //! message of the lightest class is refused.
 //!
-//! The exception is a *sender copy*, a submission with `is_retried` set. If sender and recipient are served by different cluster
-//! members, the message is first stored and delivered at the recipient's member. Only then is the copy for the sender's own
-//! archive queued. Refusing that copy would make the sender repeat a message that has already arrived. It therefore stays queued
-//! for as long as somebody waits for its result (`must_stay_queued`), even beyond the queue's limits, and is put back if its
-//! commit fails.
+//! The exception is a *sender copy*, a submission with `is_sender_copy` set. If sender and recipient are served by different
+//! cluster members, the message is first stored and delivered at the recipient's member. Only then is the copy for the sender's
+//! own archive queued. Refusing that copy would make the sender repeat a message that has already arrived. It therefore stays
+//! queued for as long as somebody waits for its result (`must_stay_queued`), even beyond the queue's limits, and is put back if
+//! its commit fails.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -210,7 +210,7 @@ impl Queue {
         let state = self.state.lock();
         let mut queued = state.by_weight.values().flatten();
         (1..LINGERING_MAX).contains(&state.stanzas)
-            && queued.all(|submission| submission.is_retried)
+            && queued.all(|submission| submission.is_sender_copy)
             && state.barriers.is_empty()
             && !state.closed
     }
@@ -241,7 +241,7 @@ impl Queue {
         drop(state);
         // A sender copy often shares its commit with the reply to that message. The reply must be archived after it, even if the
         // reply's class is heavier, so such a batch is put back into the order of arrival.
-        if has_classes && batch.messages.iter().any(|queued| queued.is_retried) {
+        if has_classes && batch.messages.iter().any(|queued| queued.is_sender_copy) {
             batch.messages.sort_by_key(|queued| queued.since);
         }
         self.refuse(timed_out);
@@ -303,7 +303,7 @@ mod tests {
             since,
             done,
             weight: 10,
-            is_retried: false,
+            is_sender_copy: false,
         };
         (submission, results)
     }
@@ -319,11 +319,11 @@ mod tests {
     fn retried_messages_keep_their_order_through_an_outage() {
         let queue = Queue::new(2, 1024 * 1024);
         let mut results = Vec::new();
-        let mut submit = |id, is_retried| {
+        let mut submit = |id, is_sender_copy| {
             let (submission, answer) = submission(id, Duration::ZERO);
             results.push(answer);
             queue.push(Submission {
-                is_retried,
+                is_sender_copy,
                 ..submission
             });
         };
@@ -343,9 +343,9 @@ mod tests {
     #[test]
     fn only_a_few_sender_copies_may_delay_a_commit() {
         let queue = Queue::new(1_000, 1024 * 1024);
-        let submit = |is_retried| {
+        let submit = |is_sender_copy| {
             queue.push(Submission {
-                is_retried,
+                is_sender_copy,
                 ..submission("id", Duration::ZERO).0
             })
         };
@@ -369,7 +369,7 @@ mod tests {
     fn a_heavier_reply_follows_the_row_of_the_sender() {
         let queue = Queue::new(2, 1024 * 1024);
         queue.push(Submission {
-            is_retried: true,
+            is_sender_copy: true,
             ..submission("own", Duration::from_millis(1)).0
         });
         push(&queue, 50, submission("reply", Duration::ZERO).0);
