@@ -78,9 +78,10 @@ impl Deadlines {
 
     /// When the timer must fire next, given the nearest of the session's other deadlines.
     pub fn next_wake(&self, now: Instant, other: Instant) -> Instant {
-        let retry_at = self.catch_up_retry_at.filter(|at| *at > now);
-        let own = [self.read_paused_until, retry_at].into_iter().flatten();
-        own.fold(other, Instant::min).max(now + MIN_INTERVAL)
+        // A congested session does not read, and so does not clear a pause that is over.
+        let own = [self.read_paused_until, self.catch_up_retry_at];
+        let ahead = own.into_iter().flatten().filter(|at| *at > now);
+        ahead.fold(other, Instant::min).max(now + MIN_INTERVAL)
     }
 }
 
@@ -112,7 +113,9 @@ mod tests {
         deadlines.pause_reading(until);
         assert!(deadlines.is_reading_paused(|| now));
         assert!(!deadlines.is_reading_paused(|| until));
-        assert_eq!(deadlines.next_wake(now, now + IDLE_INTERVAL), until);
+        let idle = now + IDLE_INTERVAL;
+        assert_eq!(deadlines.next_wake(now, idle), until);
+        assert_eq!(deadlines.next_wake(until, idle), idle);
     }
 
     #[test]
