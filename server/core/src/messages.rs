@@ -9,5 +9,6 @@ pub mod pipeline;
 pub mod recent;
 pub mod retraction;
 pub mod stanza_ids;
+pub mod versions;
 pub mod without_markers;
 pub mod writer;

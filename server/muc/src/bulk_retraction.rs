@@ -171,16 +171,15 @@ impl Task {
                     .messages
                     .of(room.id(), room.jid.as_str(), row.pos, &message);
                 let (announcement, retracted) = room.moderation(&moderated, &id, now);
-                let mut versions = vec![(row.pos, message)];
-                // A single message is selected by `ids`, so its later corrections (XEP-0308) are not among the rows.
-                if filter.ids.is_some()
-                    && self
-                        .add_corrections(room, &row, &mut versions)
-                        .await
-                        .is_err()
-                {
+                // A single message is selected by `ids`, so its other versions are not among the rows.
+                let versions = if filter.ids.is_some() {
+                    self.versions_to_retract(room.id(), &row).await
+                } else {
+                    Ok(vec![(row.pos, message)])
+                };
+                let Ok(versions) = versions else {
                     return;
-                }
+                };
                 retractions.push((announcement, room.redaction_for(&versions, &retracted)));
             }
         }

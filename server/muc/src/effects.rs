@@ -121,7 +121,7 @@ impl Task {
                     spawn_job(work, done.take());
                 }
             }
-            Effect::Retract(retraction) => return self.retract(*retraction, done).await,
+            Effect::Retract(retraction) => return Box::pin(self.retract(*retraction, done)).await,
             Effect::Report(message, position, at) => {
                 return self.report(&message, position, at).await;
             }

@@ -10,7 +10,9 @@
 //! corrections, which are their author's rows. Both are built again with the room as the moderator.
 
 use eider_base::clock;
+use eider_core::messages::recent::RecentMessages;
 use eider_core::messages::stanza_ids::imported_id;
+use eider_core::messages::versions::LATER_ROWS_MAX;
 use eider_storage::{ArchiveFilter, ArchivedRow, Commit, Position, Tombstone};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -19,7 +21,6 @@ use eider_xmpp::payload::retraction::{self, Moderated};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 
-use crate::moderation::CORRECTED_WITHIN;
 use crate::task::Task;
 
 /// The moderator's address in the element `name`, and that element's id (XEP-0425 §3.1, §4). An announcement has `retract`, with
@@ -103,7 +104,7 @@ impl Task {
             .ok()
     }
 
-    /// Finds the tombstones that one moderation left for the message `target` and its corrections. They are those for which
+    /// Finds the tombstones that one moderation left for the message `target` and its versions. They are those for which
     /// [`moderator_in`] returns `mark`: the moderator's address and the announcement's id. The moderator's own messages are left
     /// out, because they are erased anyway. Returns `None` if a query fails.
     async fn moderated_rows(
@@ -123,6 +124,21 @@ impl Task {
             ..ArchiveFilter::default()
         };
         let mut rows = self.rows(owner, &original, 1).await.ok()?;
+
+        // The moderator may have named a correction, and its tombstone no longer shows that.
+        let mut tombstones = Vec::new();
+        if let Some(named) = rows.first()
+            && named.peer != moderator.as_str()
+        {
+            let mut earlier =
+                RecentMessages::archived(storage, owner, &named.peer, false).before(position);
+            while let Some((pos, message)) = earlier.older().await.ok()? {
+                if moderator_in(&message, "retracted").as_ref() == Some(mark) {
+                    tombstones.push((pos, message));
+                }
+            }
+        }
+
         // Corrections are among the next messages of the same sender. If retention has already deleted the original, its sender
         // is unknown, and the next messages of all senders are searched.
         let later = ArchiveFilter {
@@ -130,8 +146,7 @@ impl Task {
             after: Some(position),
             ..ArchiveFilter::default()
         };
-        rows.extend(self.rows(owner, &later, CORRECTED_WITHIN).await.ok()?);
-        let mut tombstones = Vec::new();
+        rows.extend(self.rows(owner, &later, LATER_ROWS_MAX).await.ok()?);
         for row in rows {
             if row.peer != moderator.as_str()
                 && let Ok(message) = Stanza::parse_stored(row.bytes)

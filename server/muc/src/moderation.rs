@@ -7,6 +7,8 @@
 
 use eider_base::errors::storage_error;
 use eider_base::tasks;
+use eider_core::messages::recent::RecentMessages;
+use eider_core::messages::versions::{self, Version};
 use eider_core::messages::writer::Stored;
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp, Tombstone,
@@ -24,14 +26,12 @@ use crate::delivery;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::task::{Committing, RoomState, Task};
 
-/// Number and total size of a sender's later messages that are searched for corrections.
-pub(crate) const CORRECTED_WITHIN: u32 = 1_000;
-const CORRECTED_WITHIN_BYTES: u64 = 1 << 20;
+const PAGE_BYTES_MAX: u64 = 1 << 20;
 
 /// A request to retract a message.
 pub struct Retraction {
     input: Incoming,
-    /// The stanza-id of the message to retract.
+    /// The stanza-id of any version of the message. Its sender may also give its `id` or origin-id.
     id: String,
     /// The announcement for the occupants.
     message: Stanza,
@@ -60,6 +60,15 @@ pub(crate) fn tombstone(message: &Stanza, room: &str, retracted: &[Fragment]) ->
         stripped = stripped.append(fragment);
     }
     stripped.build()
+}
+
+/// Leaves out existing tombstones, so that the sender cannot overwrite a moderator's reason.
+fn unretracted(versions: Vec<Version>) -> Vec<(Position, Stanza)> {
+    versions
+        .into_iter()
+        .filter(|version| !version.is_retracted())
+        .map(|version| (version.position, version.stanza))
+        .collect()
 }
 
 /// The tombstones that a retraction writes to the archive and the history.
@@ -241,13 +250,19 @@ impl Task {
             .await;
         let found = found.map_err(|error| storage_error(&error))?;
         let Some(position) = found.get(&retraction.id).copied() else {
-            return if retraction.is_moderated {
-                Err(StanzaError::new(StanzaCondition::ItemNotFound))
-            } else {
-                // The retraction is broadcast anyway, because clients may still have a message with this id.
-                Ok(Redaction::default())
-            };
+            if retraction.is_moderated {
+                return Err(StanzaError::new(StanzaCondition::ItemNotFound));
+            }
+
+            // Converse names the message's own id. The retraction is broadcast even if nothing is found, because clients may
+            // still have a message with this id.
+            let sender = retraction.input.from.bare.as_str();
+            let recent = RecentMessages::archived(storage, room.id(), sender, false);
+            let found = versions::by_sender_id(recent, &retraction.id).await;
+            let found = found.map_err(|error| storage_error(&error))?;
+            return Ok(room.redaction_for(&unretracted(found), &retraction.retracted));
         };
+
         let filter = ArchiveFilter {
             ids: Some(vec![position]),
             ..ArchiveFilter::default()
@@ -278,49 +293,24 @@ impl Task {
             let text = "a retraction cannot be retracted";
             return Err(refuse(StanzaCondition::NotAllowed, text));
         }
-        // The tombstone stays, so that the sender cannot overwrite a moderator's reason.
-        if message.has("retracted", ns::RETRACTION) {
-            return Ok(Redaction::default());
-        }
-        let mut versions = vec![(position, message)];
-        if let Some(row) = &row {
-            self.add_corrections(room, row, &mut versions).await?;
-        }
+
+        let versions = match &row {
+            Some(row) => self.versions_to_retract(room.id(), row).await?,
+            None if message.has("retracted", ns::RETRACTION) => Vec::new(),
+            None => vec![(position, message)],
+        };
         Ok(room.redaction_for(&versions, &retraction.retracted))
     }
 
-    /// XEP-0308: adds the sender's later corrections of a message to `versions`.
-    pub(crate) async fn add_corrections(
+    pub(crate) async fn versions_to_retract(
         &self,
-        room: &Room,
-        first: &ArchivedRow,
-        versions: &mut Vec<(Position, Stanza)>,
-    ) -> Result<(), StanzaError> {
-        let later_messages = ArchiveFilter {
-            with: Some((first.peer.clone(), None)),
-            after: Some(first.pos),
-            ..ArchiveFilter::default()
-        };
-        for row in self
-            .rows(room.id(), &later_messages, CORRECTED_WITHIN)
-            .await?
-        {
-            let Ok(message) = Stanza::parse_stored(row.bytes) else {
-                continue;
-            };
-            let replace = message.find("replace", ns::CORRECTION);
-            let corrected = replace.and_then(|replace| Some(replace.attr("id")?.into_owned()));
-            // Some clients name the first version, some the newest.
-            let is_correction = corrected.is_some_and(|id| {
-                versions
-                    .iter()
-                    .any(|(_, version)| version.id().as_deref() == Some(&*id))
-            });
-            if is_correction {
-                versions.push((row.pos, message));
-            }
-        }
-        Ok(())
+        room: AccountId,
+        row: &ArchivedRow,
+    ) -> Result<Vec<(Position, Stanza)>, StanzaError> {
+        let found = versions::of_row(&*self.shared.storage, room, row).await;
+        found
+            .map(unretracted)
+            .map_err(|error| storage_error(&error))
     }
 
     /// Reads the oldest matching rows of a room's archive.
@@ -334,7 +324,7 @@ impl Task {
             direction: Direction::Forward,
             anchor: None,
             limit,
-            bytes_max: CORRECTED_WITHIN_BYTES,
+            bytes_max: PAGE_BYTES_MAX,
             count_max: 0,
         };
         let storage = &self.shared.storage;

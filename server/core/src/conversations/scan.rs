@@ -14,14 +14,15 @@ use std::collections::{HashMap, HashSet};
 use eider_storage::{AccountId, ArchivePage, ArchivedRow, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::retraction;
 use eider_xmpp::payload::visible::{has_custom_payload, is_retraction, visible};
-use eider_xmpp::payload::{retraction, stanza_id};
 use eider_xmpp::stanza::Stanza;
 
 use super::UNREAD_MAX;
 use super::cache::Summary;
 use super::update::Room;
 use crate::messages::stanza_ids::StanzaIds;
+use crate::messages::versions::{corrected_id, sender_ids};
 
 /// The size of a scan's first window. Each further window is larger, up to [`WINDOW_ROWS_MAX`].
 const WINDOW_ROWS_MIN: u32 = 3;
@@ -45,12 +46,6 @@ pub fn is_message(stanza: &Stanza) -> bool {
 /// an automatic one.
 pub fn is_reply(stanza: &Stanza) -> bool {
     is_message(stanza) && !stanza.has("automatic", ns::EIDER_CONVERSATIONS)
-}
-
-/// The id that a correction (XEP-0308) names.
-fn corrected_id(stanza: &Stanza) -> Option<String> {
-    let replace = stanza.find("replace", ns::CORRECTION)?;
-    replace.attr("id").map(Cow::into_owned)
 }
 
 /// The id that a displayed marker (XEP-0333) names.
@@ -77,6 +72,8 @@ pub(super) struct Scan {
     /// The ids of retracted messages that have not been reached yet, each with whether the account itself has sent the retraction
     /// in a one-to-one chat (`is_own_side`).
     retracted: HashSet<(String, bool)>,
+    /// Whether any row was a retraction. Tombstones do not show what they corrected, so it may have reached any older row.
+    has_retraction: bool,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
     /// The occupants whose messages are left out.
@@ -120,6 +117,7 @@ impl Scan {
             read_up_to: 0,
             marked: HashSet::new(),
             retracted: HashSet::new(),
+            has_retraction: false,
             edits: HashMap::new(),
             blocked: Vec::new(),
             rows_read: 0,
@@ -163,7 +161,7 @@ impl Scan {
         // covers, discard that summary and read its rows again. Otherwise append it. A correction matters only if no newer unread
         // message was found, because only the latest message and the newest unread one are shown.
         let needs_older_rows = !self.marked.is_empty()
-            || !self.retracted.is_empty()
+            || self.has_retraction
             || (!self.edits.is_empty() && self.found.unread.is_empty());
         match self.earlier.take() {
             Some(_) if needs_older_rows && !is_at_limit => self.window.after = self.hidden_up_to,
@@ -189,13 +187,18 @@ impl Scan {
         // checks that itself and replaces the row with a tombstone (`<retracted/>`), so its retractions hide nothing here.
         let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
-        for id in self.ids_of(row, &stanza, ids).into_iter().flatten() {
+        for id in self.ids_of(row, &stanza, ids) {
             // In a chat, the account's markers name the contact's messages, never its own.
             is_marked |= !is_own_side && self.marked.contains(&id);
             is_retracted |= self.retracted.remove(&(id, is_own_side)) && !is_room;
         }
-        self.retracted
-            .extend(retraction::target(&stanza).map(|id| (id, is_own_side)));
+        if let Some(target) = retraction::target(&stanza) {
+            self.has_retraction = true;
+            self.retracted.insert((target, is_own_side));
+        }
+        if is_retracted && let Some(earlier) = corrected_id(&stanza) {
+            self.retracted.insert((earlier, is_own_side));
+        }
         if is_own {
             self.marked.extend(marked_id(&stanza));
         }
@@ -232,29 +235,19 @@ impl Scan {
         if self.edits.is_empty() {
             return None;
         }
-        let ids = [
-            stanza.id().map(Cow::into_owned),
-            stanza_id::origin_id(stanza),
-        ];
         let take = |id: String| self.edits.remove(&(id, author.to_owned()));
-        ids.into_iter().flatten().filter_map(take).max()
+        sender_ids(stanza).into_iter().filter_map(take).max()
     }
 
     /// The ids by which a newer marker or retraction can refer to a row: the stanza-id in a room, and the sender's id and
     /// origin-id in a chat. They are not computed if no marker or retraction is waiting for a match.
-    fn ids_of(&self, row: &ArchivedRow, stanza: &Stanza, ids: &StanzaIds) -> [Option<String>; 2] {
+    fn ids_of(&self, row: &ArchivedRow, stanza: &Stanza, ids: &StanzaIds) -> Vec<String> {
         if self.marked.is_empty() && self.retracted.is_empty() {
-            [None, None]
+            Vec::new()
         } else if self.is_room() {
-            [
-                Some(ids.of(self.window.owner, &self.with, row.pos, stanza)),
-                None,
-            ]
+            vec![ids.of(self.window.owner, &self.with, row.pos, stanza)]
         } else {
-            [
-                stanza.id().map(Cow::into_owned),
-                stanza_id::origin_id(stanza),
-            ]
+            sender_ids(stanza)
         }
     }
 }

@@ -5,6 +5,8 @@ use eider_storage::{
 };
 use eider_xmpp::stanza::Stanza;
 
+use super::versions::Version;
+
 /// The rows of each query. The wanted message is usually among the newest, and the sum limits the search.
 const PAGE_ROWS: [u32; 5] = [4, 96, 400, 750, 750];
 const PAGE_BYTES: u64 = 1 << 20;
@@ -40,6 +42,12 @@ impl<'a> RecentMessages<'a> {
         }
     }
 
+    /// Starts below `position` instead of at the newest message.
+    pub fn before(mut self, position: Position) -> Self {
+        self.anchor = Some(position);
+        self
+    }
+
     /// The messages from `peer` that wait for delivery to `owner`, even if they are not archived.
     pub(super) async fn undelivered(
         storage: &'a dyn Storage,
@@ -65,13 +73,18 @@ impl<'a> RecentMessages<'a> {
     /// # Errors
     /// If the database fails.
     pub async fn older(&mut self) -> Result<Option<(Position, Stanza)>, Error> {
+        let found = self.older_version().await?;
+        Ok(found.map(|version| (version.position, version.stanza)))
+    }
+
+    pub(super) async fn older_version(&mut self) -> Result<Option<Version>, Error> {
         loop {
             while let Some(row) = self.rows.pop() {
                 if row.peer == self.peer
                     && row.flags.outgoing == self.outgoing
-                    && let Ok(message) = Stanza::parse_stored(row.bytes)
+                    && let Some(version) = Version::parse(&row)
                 {
-                    return Ok(Some((row.pos, message)));
+                    return Ok(Some(version));
                 }
             }
             let Some((&limit, rest)) = self.pages_left.split_first() else {

@@ -3,18 +3,16 @@
 //! The tombstones are looked up before the retraction reaches the archive writer, so that only its sender waits. Each archive
 //! gets them in the commit that stores the retraction.
 
-use std::borrow::Cow;
-use std::collections::HashSet;
-
 use eider_config::Config;
-use eider_storage::{Error, Position, Tombstone};
+use eider_storage::{Error, Tombstone};
 use eider_xmpp::ns;
-use eider_xmpp::payload::{retraction, stanza_id};
+use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use futures_util::future::BoxFuture;
 
 use super::message::{Message, Row};
 use super::recent::RecentMessages;
+use super::versions;
 use super::writer::Writer;
 use crate::account::cache::AccountCache;
 
@@ -77,11 +75,11 @@ impl Retraction {
                 } else {
                     RecentMessages::undelivered(storage, row.owner, peer).await?
                 };
-                for (pos, message) in versions(recent, self.target.clone()).await? {
-                    let bytes = self.tombstone(&message).as_bytes().clone();
+                for version in versions::by_sender_id(recent, &self.target).await? {
+                    let bytes = self.tombstone(&version.stanza).as_bytes().clone();
                     tombstones.push(Tombstone {
                         owner: row.owner,
-                        pos,
+                        pos: version.position,
                         bytes,
                     });
                 }
@@ -107,53 +105,4 @@ impl Retraction {
             .append(&retracted)
             .build()
     }
-}
-
-/// The ids by which a sender can refer to its message.
-fn ids_of(message: &Stanza) -> Vec<String> {
-    let id = message.id().map(Cow::into_owned);
-    id.into_iter()
-        .chain(stanza_id::origin_id(message))
-        .collect()
-}
-
-/// XEP-0308: the id of the message that this one corrects.
-fn corrected_id(message: &Stanza) -> Option<String> {
-    let replace = message.find("replace", ns::CORRECTION)?;
-    replace.attr("id").map(Cow::into_owned)
-}
-
-/// A message and all its corrections. Both `target` and a correction can name any earlier version.
-async fn versions(
-    mut recent: RecentMessages<'_>,
-    mut target: String,
-) -> Result<Vec<(Position, Stanza)>, Error> {
-    let mut found: Vec<(Position, Stanza)> = Vec::new();
-    let mut corrections = Vec::new();
-    while let Some((position, message)) = recent.older().await? {
-        // Private messages from a room share its bare JID, and a nickname does not prove who has sent one.
-        if message.has("x", ns::MUC_USER) || message.has("retract", ns::RETRACTION) {
-            continue;
-        }
-        let corrected = corrected_id(&message);
-        if ids_of(&message).contains(&target) {
-            found.push((position, message));
-            let Some(earlier) = corrected else { break };
-            target = earlier;
-        } else if let Some(corrected) = corrected {
-            corrections.push((corrected, position, message));
-        }
-    }
-    // The loop above went back to the original. Now add the other corrections of any version, oldest first.
-    let mut ids = HashSet::from([target]);
-    for (_, message) in &found {
-        ids.extend(ids_of(message));
-    }
-    for (corrected, position, message) in corrections.into_iter().rev() {
-        if ids.contains(&corrected) {
-            ids.extend(ids_of(&message));
-            found.push((position, message));
-        }
-    }
-    Ok(found)
 }

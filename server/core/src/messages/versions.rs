@@ -1,0 +1,173 @@
+//! Decides which stanzas are versions of one message: the original and its corrections (XEP-0308).
+//!
+//! All versions have the same sender. A correction names any earlier version, by its `id` or its origin-id. Some clients reuse
+//! ids, so an id means the newest earlier message that has it.
+
+use std::borrow::Cow;
+use std::collections::HashSet;
+
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
+    Timestamp,
+};
+use eider_xmpp::ns;
+use eider_xmpp::payload::stanza_id;
+use eider_xmpp::stanza::Stanza;
+
+use super::recent::RecentMessages;
+
+/// The number of rows after a message that are searched for its corrections.
+pub const LATER_ROWS_MAX: u32 = 1_000;
+const LATER_BYTES_MAX: u64 = 1 << 20;
+
+/// One stored version of a message. It may be a tombstone.
+pub struct Version {
+    pub position: Position,
+    pub at: Timestamp,
+    pub stanza: Stanza,
+}
+
+impl Version {
+    /// Returns `None` if the row cannot be parsed.
+    pub fn parse(row: &ArchivedRow) -> Option<Version> {
+        Some(Version {
+            position: row.pos,
+            at: row.at,
+            stanza: Stanza::parse_stored(row.bytes.clone()).ok()?,
+        })
+    }
+
+    pub fn is_retracted(&self) -> bool {
+        self.stanza.has("retracted", ns::RETRACTION)
+    }
+
+    /// Private messages from a room share its bare JID, and a nickname does not prove who has sent one.
+    fn can_be_linked(&self) -> bool {
+        !self.stanza.has("x", ns::MUC_USER) && !self.stanza.has("retract", ns::RETRACTION)
+    }
+}
+
+/// The ids by which a sender can refer to its message.
+pub(crate) fn sender_ids(message: &Stanza) -> Vec<String> {
+    let id = message.id().map(Cow::into_owned);
+    id.into_iter()
+        .chain(stanza_id::origin_id(message))
+        .collect()
+}
+
+/// The id of the version that this one corrects.
+pub(crate) fn corrected_id(message: &Stanza) -> Option<String> {
+    let replace = message.find("replace", ns::CORRECTION)?;
+    replace.attr("id").map(Cow::into_owned)
+}
+
+/// Finds all versions, oldest first, given the id that the sender gave to one of them.
+///
+/// # Errors
+/// If the database fails.
+pub async fn by_sender_id(recent: RecentMessages<'_>, id: &str) -> Result<Vec<Version>, Error> {
+    search(recent, id.to_owned(), Vec::new()).await
+}
+
+/// Finds all versions, oldest first, given the row of one of them in the archive of `owner`.
+///
+/// # Errors
+/// If the database fails.
+pub async fn of_row(
+    storage: &dyn Storage,
+    owner: AccountId,
+    row: &ArchivedRow,
+) -> Result<Vec<Version>, Error> {
+    let Some(named) = Version::parse(row) else {
+        return Ok(Vec::new());
+    };
+    if !named.can_be_linked() {
+        return Ok(vec![named]);
+    }
+
+    let mut later = later_messages(storage, owner, row).await?;
+    let Some(corrected) = corrected_id(&named.stanza) else {
+        return Ok(with_corrections(named, later));
+    };
+
+    later.push(named);
+    let recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
+    search(recent.before(row.pos), corrected, later).await
+}
+
+/// The messages that follow a row and have its sender, newest first.
+async fn later_messages(
+    storage: &dyn Storage,
+    owner: AccountId,
+    row: &ArchivedRow,
+) -> Result<Vec<Version>, Error> {
+    let filter = ArchiveFilter {
+        with: Some((row.peer.clone(), None)),
+        after: Some(row.pos),
+        ..ArchiveFilter::default()
+    };
+    let request = PageRequest {
+        direction: Direction::Forward,
+        anchor: None,
+        limit: LATER_ROWS_MAX,
+        bytes_max: LATER_BYTES_MAX,
+        count_max: 0,
+    };
+    let page = storage.archive_query(owner, &filter, &request).await?;
+
+    Ok(page
+        .rows
+        .iter()
+        .rev()
+        .filter(|later| later.flags.outgoing == row.flags.outgoing)
+        .filter_map(Version::parse)
+        .filter(Version::can_be_linked)
+        .collect())
+}
+
+/// Goes back from the version `wanted` to the original, and returns that with its corrections. `later` is newest first.
+async fn search(
+    mut recent: RecentMessages<'_>,
+    mut wanted: String,
+    mut later: Vec<Version>,
+) -> Result<Vec<Version>, Error> {
+    while let Some(message) = recent.older_version().await? {
+        if !message.can_be_linked() {
+            continue;
+        }
+        if sender_ids(&message.stanza).contains(&wanted) {
+            match corrected_id(&message.stanza) {
+                Some(earlier) => wanted = earlier,
+                None => return Ok(with_corrections(message, later)),
+            }
+        }
+        later.push(message);
+    }
+
+    // The original has expired, or is beyond the limit of the search.
+    Ok(corrections(vec![wanted], later))
+}
+
+fn with_corrections(original: Version, later: Vec<Version>) -> Vec<Version> {
+    let mut versions = corrections(sender_ids(&original.stanza), later);
+    versions.insert(0, original);
+    versions
+}
+
+/// Selects the direct and indirect corrections of a message from `later`, which is newest first.
+fn corrections(original_ids: Vec<String>, later: Vec<Version>) -> Vec<Version> {
+    let mut ids: HashSet<String> = original_ids.into_iter().collect();
+    let mut found = Vec::new();
+    for message in later.into_iter().rev() {
+        let own_ids = sender_ids(&message.stanza);
+        if corrected_id(&message.stanza).is_some_and(|id| ids.contains(&id)) {
+            ids.extend(own_ids);
+            found.push(message);
+        } else {
+            for reused in &own_ids {
+                ids.remove(reused);
+            }
+        }
+    }
+    found
+}
