@@ -107,6 +107,9 @@ async fn retract(global: &Global, Selected { id, host }: Selected) -> Result<(),
     let details = ask(global, ReportShow { id, host }).await?;
     let mut count = 0;
     for origin in details.messages.into_iter().filter_map(|one| one.in_room) {
+        if origin.retracted {
+            continue;
+        }
         let request = RoomModerate {
             room: origin.room,
             id: origin.id,

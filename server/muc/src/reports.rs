@@ -4,6 +4,7 @@
 
 use eider_base::clock;
 use eider_core::account::assigned_names::holders;
+use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{AccountId, ArchivedRow, Error, MessageKind, RoomFound};
 use eider_xep::blocking::RoomReports;
@@ -189,5 +190,9 @@ impl RoomReports for Rooms {
         report: &'a mut Report,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(self.0.examine(reporter, report))
+    }
+
+    fn stanza_ids(&self) -> &StanzaIds {
+        &self.0.ids.messages
     }
 }

@@ -129,7 +129,7 @@ pub use pubsub_collections::{
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubPendingNode};
 pub use pubsub_last_items::{LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
 pub use push::{MarkerKey, Push, PushDue, PushRegistration};
-pub use reports::{Report, ReportMark, Reports};
+pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use rooms::{
     RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings,
     RoomSubscription, Rooms, RoomsListed,

@@ -41,6 +41,19 @@ impl Report {
     }
 }
 
+/// One version of a reported message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportedVersion {
+    pub stanza_id: String,
+    /// The host of its archive, whose retention also applies to a copy.
+    pub host: String,
+    /// The bare JID whose erasure deletes a copy.
+    pub writer: String,
+    pub at: Timestamp,
+    pub is_in_room: bool,
+    pub xml: String,
+}
+
 /// What an administrator has done with a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReportMark {
@@ -54,6 +67,7 @@ pub trait Reports: Sql {
     async fn report_add(
         &self,
         report: &Report,
+        copies: &[ReportedVersion],
         reports_max: u32,
         events: &[HookEvent],
     ) -> Result<(), Error> {
@@ -74,13 +88,30 @@ pub trait Reports: Sql {
             received,
             report.evidence
         );
+
+        let mut statements = vec![insert];
+        for copy in copies {
+            let sql = "INSERT INTO reported_message (report, stanza_id, host, writer, at, in_room, stanza)
+                       VALUES ($1, $2, $3, $4, $5, $6, $7)";
+            statements.push(statement!(
+                sql,
+                report.id,
+                copy.stanza_id,
+                copy.host,
+                copy.writer,
+                copy.at,
+                i64::from(copy.is_in_room),
+                copy.xml
+            ));
+        }
+
         let offset = self.dialect().offset();
         let sql = format!(
             "DELETE FROM abuse_report WHERE id IN
              (SELECT id FROM abuse_report WHERE host = $1 AND received = $2 ORDER BY at DESC {offset} $3)"
         );
-        let trim = statement!(sql, report.host, received, reports_max);
-        let transaction = Transaction::of([insert, trim]).with_events(events);
+        statements.push(statement!(sql, report.host, received, reports_max));
+        let transaction = Transaction::of(statements).with_events(events);
         self.transact(transaction).await.map(drop)
     }
 
@@ -112,13 +143,37 @@ pub trait Reports: Sql {
         self.select(statement!(sql, id)).await?.first(read_report)
     }
 
-    /// Records when a report was forwarded or closed.
+    /// The copies that were stored with a report, oldest first. The caller of `report_add` limits their size.
+    async fn report_copies(&self, id: &str) -> Result<Vec<ReportedVersion>, Error> {
+        let sql = "SELECT stanza_id, host, writer, at, in_room, stanza FROM reported_message WHERE report = $1 ORDER BY at";
+        self.select(statement!(sql, id)).await?.all(read_copy)
+    }
+
+    /// Deletes at most `limit` copies of a host's messages from before a time, and returns their number.
+    async fn report_copies_expire(
+        &self,
+        host: &str,
+        before: Timestamp,
+        limit: u32,
+    ) -> Result<u64, Error> {
+        let sql = "DELETE FROM reported_message WHERE (report, stanza_id) IN
+                   (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND at < $2 LIMIT $3)";
+        let transaction = Transaction::of([statement!(sql, host, before, limit)]);
+        self.transact(transaction.for_maintenance()).await
+    }
+
+    /// Records when a report was forwarded or closed. Closing it deletes its copies.
     async fn report_mark(&self, id: &str, mark: ReportMark, at: Timestamp) -> Result<(), Error> {
         let sql = match mark {
             ReportMark::Forwarded => "UPDATE abuse_report SET forwarded_at = $2 WHERE id = $1",
             ReportMark::Closed => "UPDATE abuse_report SET closed_at = $2 WHERE id = $1",
         };
-        self.execute(statement!(sql, id, at)).await.map(drop)
+        let mut statements = vec![statement!(sql, id, at)];
+        if mark == ReportMark::Closed {
+            let sql = "DELETE FROM reported_message WHERE report = $1";
+            statements.push(statement!(sql, id));
+        }
+        self.transact(Transaction::of(statements)).await.map(drop)
     }
 }
 
@@ -144,5 +199,16 @@ fn read_report(row: &Row) -> Result<Report, Error> {
         evidence: row.get(10)?,
         forwarded_at: row.get(11)?,
         closed_at: row.get(12)?,
+    })
+}
+
+fn read_copy(row: &Row) -> Result<ReportedVersion, Error> {
+    Ok(ReportedVersion {
+        stanza_id: row.get(0)?,
+        host: row.get(1)?,
+        writer: row.get(2)?,
+        at: row.get(3)?,
+        is_in_room: row.get(4)?,
+        xml: row.get(5)?,
     })
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use eider_config::Feature;
 use eider_core::account::cache::AccountCache;
 use eider_core::hooks::report_events;
+use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::presence::Presence;
 use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::{SessionHandle, Sessions};
@@ -21,7 +22,8 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::{
-    Access, Answer, Request, Route, Spec, Status, Target, handler, privacy, storage_error,
+    Access, Answer, Request, Route, Spec, Status, Target, handler, privacy, reported_messages,
+    storage_error,
 };
 
 pub(crate) const SPEC: Spec = Spec {
@@ -57,6 +59,9 @@ pub trait RoomReports: Send + Sync {
         reporter: &'a SessionHandle,
         report: &'a mut Submitted,
     ) -> BoxFuture<'a, Result<bool, eider_storage::Error>>;
+
+    /// Resolves the ids that a report names.
+    fn stanza_ids(&self) -> &StanzaIds;
 }
 
 /// Handles block list requests.
@@ -247,10 +252,20 @@ impl Blocking {
                 to_third_party: submitted.to_third_party,
                 ..Report::default()
             };
+
+            let ids = self.rooms.stanza_ids();
+            let copies = Box::pin(reported_messages::copies(&*self.storage, ids, &report)).await;
+            let copies = copies.unwrap_or_else(|error| {
+                tracing::warn!(%account, %error, "cannot copy the messages of an abuse report");
+                Vec::new()
+            });
+
             let limit = request.config.limits.abuse_reports;
             let added = async {
                 let events = report_events(&*self.storage, &request.config, &report).await?;
-                self.storage.report_add(&report, limit, &events).await
+                self.storage
+                    .report_add(&report, &copies, limit, &events)
+                    .await
             };
             match added.await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),

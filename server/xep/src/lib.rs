@@ -33,6 +33,7 @@ pub mod published;
 pub mod push;
 pub mod received_reports;
 pub mod register;
+pub mod reported_messages;
 mod result_sets;
 pub mod roster;
 pub mod session;

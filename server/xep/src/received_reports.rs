@@ -92,7 +92,7 @@ impl ReceivedReports {
         let events = report_events(&*self.storage, config, &report).await;
         let events = events.map_err(|error| storage_error(&error))?;
         let limit = config.limits.abuse_reports.min(KEPT_MAX);
-        let added = self.storage.report_add(&report, limit, &events).await;
+        let added = self.storage.report_add(&report, &[], limit, &events).await;
         added.map_err(|error| storage_error(&error))?;
         tracing::info!(
             server = report.reporter,

@@ -3,14 +3,12 @@
 mod forward;
 
 use eider_base::clock;
-use eider_storage::{
-    ArchiveFilter, MessageKind, PageRequest, Position, Report, ReportMark, Timestamp,
-};
+use eider_storage::{Report, ReportMark, Timestamp};
+use eider_xep::reported_messages::{self, Disclosed};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
-use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -18,9 +16,6 @@ use super::{Context, Declaration, Entry, Needs, Operation, Paging, host_of};
 use crate::accounts::date;
 use crate::paging::{cursor, parse_cursor};
 use crate::protocol::{Failure, FailureKind};
-
-/// No further message of a report is read after this many bytes.
-const MESSAGES_BYTES: usize = 256 * 1024;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ReportList>(),
@@ -153,7 +148,7 @@ impl Operation for ReportForward {
 pub struct ReportDetails {
     /// The report.
     pub report: ReportInfo,
-    /// The named messages that are still archived, or those that another server has sent with the report.
+    /// The named messages with their edits, or those that another server has sent with the report.
     pub messages: Vec<ReportedMessage>,
 }
 
@@ -245,7 +240,7 @@ pub struct RoomMessageOrigin {
     pub id: String,
     /// The writer's bare JID.
     pub writer: String,
-    /// Whether the message has been retracted.
+    /// Whether the message has been retracted or deleted.
     pub retracted: bool,
 }
 
@@ -286,8 +281,6 @@ async fn find(context: &Context, id: &str, host: Option<&str>) -> Result<Report,
 }
 
 /// The messages of a report that still exist, as `<forwarded/>` elements without their recipient (XEP-0377 §5).
-///
-/// A report discloses only messages from the reported address, in the reporter's own archive or in that of a room.
 async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, Failure> {
     // A report that another server has forwarded brings its messages along.
     if report.is_received {
@@ -301,55 +294,19 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
             |all| all.children().cloned().map(evidence).collect(),
         ));
     }
-    let (ids, storage) = (&context.live()?.stanza_ids, context.storage());
-    let name = report.reporter.split('@').next().unwrap_or_default();
-    let reporter = storage.account_id(&report.host, name).await?;
-    let is_reported = |from: &Jid| {
-        [from.as_str(), from.bare_str(), from.domain()].contains(&report.reported.as_str())
-    };
-    let (mut found, mut bytes) = (Vec::new(), 0);
-    let mut own = std::collections::HashMap::new();
-    if let Some(reporter) = reporter {
-        own = ids.find(storage, reporter, &report.messages).await?;
-    }
-    for id in &report.messages {
-        // Find the archive and the position in it. An id that is not from the reporter's archive is decoded, since a stanza-id
-        // encodes both. It may then point into anybody's archive, so only a room's message is accepted below.
-        let place = reporter.zip(own.get(id).map(|position| position.0));
-        let place = place.or_else(|| ids.locate(id));
-        let Some((owner, position)) = place.filter(|_| bytes < MESSAGES_BYTES) else {
+
+    let ids = &context.live()?.stanza_ids;
+    let mut found = Vec::new();
+    for disclosed in reported_messages::read(context.storage(), ids, report).await? {
+        let Ok(message) = Element::parse_stored(disclosed.version.xml.as_str()) else {
             continue;
         };
-        let filter = ArchiveFilter {
-            ids: Some(vec![Position(position)]),
-            ..ArchiveFilter::default()
-        };
-        let row = storage
-            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
-            .await?
-            .rows
-            .pop();
-        let Some(row) =
-            row.filter(|row| Some(owner) == reporter || row.kind == MessageKind::Groupchat)
-        else {
-            continue;
-        };
-        let message = Stanza::parse_stored(row.bytes).ok();
-        // A room's message is from a nickname, and `row.peer` is its real sender. A report has that address instead of the
-        // nickname if the reporter may know it.
-        let is_by_reported = Some(owner) != reporter && row.peer == report.reported;
-        if let Some(message) =
-            message.filter(|message| is_by_reported || message.from().is_some_and(is_reported))
-        {
-            bytes += message.as_bytes().len();
-            let in_room =
-                origin(context, &message, id, row.peer).filter(|_| Some(owner) != reporter);
-            let stamp = eider_xmpp::datetime::format(row.at.0);
-            let forwarded = Element::new("forwarded", ns::FORWARD)
-                .with_child(Element::new("delay", ns::DELAY).with_attr("stamp", stamp))
-                .with_child(message.rewrite().no_to().build().element());
-            found.push(Evidence { forwarded, in_room });
-        }
+        let in_room = origin(context, &message, &disclosed);
+        let stamp = eider_xmpp::datetime::format(disclosed.version.at.0);
+        let forwarded = Element::new("forwarded", ns::FORWARD)
+            .with_child(Element::new("delay", ns::DELAY).with_attr("stamp", stamp))
+            .with_child(message);
+        found.push(Evidence { forwarded, in_room });
     }
     Ok(found)
 }
@@ -358,17 +315,19 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
 /// only its administrators may see the real addresses behind nicknames.
 fn origin(
     context: &Context,
-    message: &Stanza,
-    id: &str,
-    writer: String,
+    message: &Element,
+    disclosed: &Disclosed,
 ) -> Option<RoomMessageOrigin> {
-    let room = message.from()?.bare_str();
+    let version = &disclosed.version;
+    let from = Jid::parse(message.attr("from")?).ok()?;
+    let room = from.bare_str();
     let host = host_of(room, &context.config)?;
-    let is_known = !writer.is_empty() && writer != room;
+
+    let is_known = version.is_in_room && !version.writer.is_empty() && version.writer != room;
     (is_known && context.caller.hosts.allows(host)).then(|| RoomMessageOrigin {
         room: room.to_owned(),
-        id: id.to_owned(),
-        writer,
-        retracted: message.has("retracted", ns::RETRACTION),
+        id: version.stanza_id.clone(),
+        writer: version.writer.clone(),
+        retracted: disclosed.is_retracted,
     })
 }

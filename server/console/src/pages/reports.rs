@@ -140,10 +140,11 @@ async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
                 task.map(Action::primary)
             }
         });
-        let body = if origin.is_some_and(|origin| origin.retracted) {
-            cell::badge(Tone::Neutral, "Retracted")
-        } else {
-            cell::optional(one.body.clone())
+        let is_retracted = origin.is_some_and(|origin| origin.retracted);
+        let body = match &one.body {
+            Some(body) if is_retracted => text(body).note("Retracted"),
+            None if is_retracted => cell::badge(Tone::Neutral, "Retracted"),
+            body => cell::optional(body.clone()),
         };
         let sent = cell::time(one.at.as_deref().unwrap_or_default());
         let written_by = look_up(visit, writer).await;

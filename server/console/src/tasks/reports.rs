@@ -11,7 +11,7 @@ use crate::field::Field;
 use crate::visit::Visit;
 use crate::wording;
 
-/// The report's messages by one writer in one room. A nickname can have had several users.
+/// The report's unretracted messages by one writer in one room. A nickname can have had several users.
 async fn messages(visit: &Visit) -> Result<Vec<RoomMessageOrigin>, Failure> {
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
     let show = ReportShow {
@@ -21,7 +21,7 @@ async fn messages(visit: &Visit) -> Result<Vec<RoomMessageOrigin>, Failure> {
     let report = visit.call(show).await?;
     let origins = report.messages.into_iter().filter_map(|one| one.in_room);
     Ok(origins
-        .filter(|one| one.writer == writer && one.room == room)
+        .filter(|one| one.writer == writer && one.room == room && !one.retracted)
         .collect())
 }
 
@@ -29,7 +29,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
     let mut fields = vec![
         Field::checkbox("retract", "Retract what was reported", true)
-            .help("This cannot be undone. The text also disappears from this report."),
+            .help("This cannot be undone. The report keeps the text until it is closed."),
         Field::checkbox("ban", "Ban the writer from this room", true)
             .help("You can lift the ban on the room's page."),
     ];

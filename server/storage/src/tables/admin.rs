@@ -14,8 +14,8 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
 use crate::owners::Export::No;
-use crate::owners::OfAccount::{Kept, Removed};
-use crate::owners::OfHost::{ByCode, Column, Nothing, Stays};
+use crate::owners::OfAccount::{Erased, Kept, Removed};
+use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays};
 use crate::owners::Rows::Address;
 use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
 
@@ -109,6 +109,23 @@ pub(super) const ABUSE_REPORT: Table = Table {
         ("evidence", Text),
         ("forwarded_at", Integer),
         ("closed_at", Integer),
+    ],
+};
+
+pub(super) const REPORTED_MESSAGE: Table = Table {
+    name: "reported_message",
+    key: 2,
+    account: &[Erased(Address("writer"))],
+    host: Matching("host = {host} OR substr(writer, {find}(writer, '@') + 1) = {host}"),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("report", Text),
+        ("stanza_id", Text),
+        ("host", Text),
+        ("writer", Text),
+        ("at", Integer),
+        ("in_room", Integer),
+        ("stanza", Text),
     ],
 };
 

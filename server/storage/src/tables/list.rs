@@ -364,6 +364,7 @@ pub const TABLES: &[Table] = &[
         ],
     },
     admin::ABUSE_REPORT,
+    admin::REPORTED_MESSAGE,
     admin::TRANSFER,
     admin::TRANSFER_USAGE,
     Table {

@@ -240,6 +240,7 @@ macro_rules! conformance {
             captchas::a_captcha_has_one_attempt_until_it_expires,
             erasures::erasures_are_listed_once_and_due_until_finished, erasures::an_erasure_forgets_only_its_own_address,
             reports::the_newest_reports_stay,
+            reports::copies_last_until_expiry_erasure_or_the_end_of_their_report,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,
             reports::received_reports_displace_no_others_and_closed_ones_are_hidden,

@@ -93,7 +93,7 @@ pub async fn events_are_written_only_with_their_change(bench: &mut Bench) {
             .await
             .unwrap()
     );
-    s.report_add(&reports::report(1), 9, &with("report"))
+    s.report_add(&reports::report(1), &[], 9, &with("report"))
         .await
         .unwrap();
     let written = [

@@ -108,7 +108,9 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     s.push_register(alice, &phone, 9).await.unwrap();
     s.push_due_set(&[push::due(alice, -1, 0)]).await.unwrap();
     let events = [hooks::event("crm", "1")];
-    s.report_add(&reports::report(1), 9, &events).await.unwrap();
+    s.report_add(&reports::report(1), &[reports::copy(1)], 9, &events)
+        .await
+        .unwrap();
     let sent = transfers::transfer(1, "alice@example.org");
     let stored = s.transfer_store(&sent, transfers::first_reservation(9), &[]);
     stored.await.unwrap();

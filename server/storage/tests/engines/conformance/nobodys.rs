@@ -132,6 +132,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("transfer_sweep", "maintenance"),
     ("report_add", "internal, for the reporting account"),
     ("room_list_with_sender", "administrators only"),
+    ("report_copies", "administrators only"),
+    ("report_copies_expire", "maintenance"),
     ("report_get", "administrators only"),
     ("report_mark", "administrators only"),
     ("report_list", "administrators only"),

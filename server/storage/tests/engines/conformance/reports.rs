@@ -4,7 +4,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{Report, ReportMark};
+use eider_storage::{Report, ReportMark, ReportedVersion};
 
 use super::*;
 
@@ -30,9 +30,9 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
         messages: Vec::new(),
         ..report(0)
     };
-    s.report_add(&other, 2, &[]).await.unwrap();
+    s.report_add(&other, &[], 2, &[]).await.unwrap();
     for n in 1..=3 {
-        s.report_add(&report(n), 2, &[]).await.unwrap();
+        s.report_add(&report(n), &[], 2, &[]).await.unwrap();
     }
     let list = async |host, limit| s.report_list(host, None, true, limit).await.unwrap();
     assert_eq!(list(Some("example.org"), 9).await, [report(3), report(2)]);
@@ -44,7 +44,7 @@ pub async fn the_newest_reports_stay(bench: &mut Bench) {
         id: format!("{}b", report(3).id),
         ..report(3)
     };
-    s.report_add(&twin, 9, &[]).await.unwrap();
+    s.report_add(&twin, &[], 9, &[]).await.unwrap();
     assert_eq!(list(None, 1).await[0], twin);
     let rest = s.report_list(
         Some("example.org"),
@@ -65,7 +65,7 @@ pub async fn received_reports_displace_no_others_and_closed_ones_are_hidden(benc
         ..report(n)
     };
     for new in [report(1), received(2), received(3)] {
-        s.report_add(&new, 1, &[]).await.unwrap();
+        s.report_add(&new, &[], 1, &[]).await.unwrap();
     }
     let list = async |with_closed| s.report_list(None, None, with_closed, 9).await.unwrap();
     assert_eq!(list(false).await, [received(3), report(1)]);
@@ -85,4 +85,37 @@ pub async fn received_reports_displace_no_others_and_closed_ones_are_hidden(benc
     assert_eq!(s.report_get("id2").await.unwrap(), None);
     assert_eq!(list(false).await, [received(3)]);
     assert_eq!(list(true).await, [received(3), closed]);
+}
+
+pub fn copy(n: i64) -> ReportedVersion {
+    ReportedVersion {
+        stanza_id: format!("message{n}"),
+        host: "example.org".into(),
+        writer: format!("writer{n}@example.org"),
+        at: at_second(n),
+        is_in_room: true,
+        xml: "<message/>".into(),
+    }
+}
+
+pub async fn copies_last_until_expiry_erasure_or_the_end_of_their_report(bench: &mut Bench) {
+    let s = &bench.storage;
+    let all = [copy(1), copy(2), copy(3)];
+    for n in [1, 2] {
+        s.report_add(&report(n), &all, 9, &[]).await.unwrap();
+    }
+
+    for (host, deleted) in [("example.net", 0), ("example.org", 2)] {
+        let expired = s.report_copies_expire(host, at_second(2), 9).await;
+        assert_eq!(expired.unwrap(), deleted);
+    }
+    s.erasure_forget("writer2@example.org").await.unwrap();
+    s.report_mark("id2", ReportMark::Closed, at_second(4))
+        .await
+        .unwrap();
+    assert_eq!(s.report_copies("id1").await.unwrap(), [copy(3)]);
+    assert!(s.report_copies("id2").await.unwrap().is_empty());
+
+    s.report_add(&report(3), &[], 1, &[]).await.unwrap();
+    assert!(s.report_copies("id1").await.unwrap().is_empty());
 }

@@ -128,7 +128,7 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
             host: host.into(),
             ..reports::report(0)
         };
-        s.report_add(&report, 9, &[]).await.unwrap();
+        s.report_add(&report, &[], 9, &[]).await.unwrap();
         for service in [format!("pubsub.{host}"), format!("alice@{host}")] {
             s.pubsub_create(&service, "kept", b"{}", 9, NOW)
                 .await
