@@ -171,14 +171,14 @@ impl Room {
         self.store_ranks(ranks, out)
     }
 
-    /// Stores changed affiliations before applying them. A change of roles alone applies at once. `NO_LONGER_MEMBER` is only the
+    /// Stores changed affiliations and mutes before applying them. Other roles apply at once. `NO_LONGER_MEMBER` is only the
     /// status code for occupants whom a change removes because their membership has ended.
     pub(crate) fn store_ranks(
         &mut self,
         ranks: RankChanges,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        if ranks.affiliations.is_empty() {
+        if ranks.affiliations.is_empty() && self.changed_mutes(&ranks.roles).is_empty() {
             self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
             return Ok(());
         }
@@ -250,7 +250,7 @@ impl Room {
                 refuse(StanzaCondition::Conflict).text("this nickname is reserved by another user")
             );
         }
-        // The old entry contributes only its hats (XEP-0317) and its subscription. `stored` drops the subscription if no nickname
+        // The old entry contributes only its hats, its mute and its subscription. `stored` drops the subscription if no nickname
         // is left.
         let entry = Entry {
             affiliation,

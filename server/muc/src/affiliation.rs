@@ -12,6 +12,8 @@ use crate::nick;
 
 /// The stored affiliation of a registration that awaits an admin's approval (§9.9).
 const PENDING: &str = "pending";
+/// Marks a mute among the stored hats. It is no valid URI of a hat, and Eider 0.3 keeps it without showing it.
+const MUTED: &str = "muted";
 
 /// A room's record of an account or a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct Entry {
     pub reason: Option<String>,
     /// XEP-0317: the URIs of the assigned hats (labels such as "Teacher"), separated by spaces.
     pub hats: String,
+    /// Whether the account's voice was revoked while it was a member. Leaving the room or unregistering does not end that.
+    pub is_muted: bool,
     /// Where the archive ended when the membership or subscription began. A room that hides its history shows only later
     /// messages.
     pub since: Position,
@@ -31,11 +35,12 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// An entry without an affiliation or a nickname, with the hats and the subscription of `known`. `stored` drops the
+    /// An entry without an affiliation or a nickname, with the hats, the mute and the subscription of `known`. `stored` drops the
     /// subscription unless the caller sets a nickname.
     pub fn unaffiliated(known: Option<&Entry>) -> Entry {
         Entry {
             hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
+            is_muted: known.is_some_and(|entry| entry.is_muted),
             subscription: known.and_then(|entry| entry.subscription),
             ..Entry::default()
         }
@@ -61,12 +66,17 @@ impl Entry {
         } else {
             self.affiliation.as_str()
         };
+        let mut hats: Vec<&str> = self.hats.split_whitespace().collect();
+        if self.is_muted && self.affiliation < Affiliation::Admin {
+            hats.push(MUTED);
+        }
+
         RoomAffiliation {
             jid: jid.to_owned(),
             affiliation: affiliation.to_owned(),
             nick: self.nick.clone(),
             reason: self.reason.clone(),
-            hats: self.hats.clone(),
+            hats: hats.join(" "),
             since: self.since,
             subscription: self.subscription.filter(|_| self.nick.is_some()),
         }
@@ -75,12 +85,17 @@ impl Entry {
 
 impl From<&RoomAffiliation> for Entry {
     fn from(stored: &RoomAffiliation) -> Entry {
+        let mut hats: Vec<&str> = stored.hats.split_whitespace().collect();
+        let is_muted = hats.contains(&MUTED);
+        hats.retain(|uri| *uri != MUTED);
+
         Entry {
             affiliation: Affiliation::from_name(&stored.affiliation).unwrap_or_default(),
             pending: stored.affiliation == PENDING,
             nick: stored.nick.clone(),
             reason: stored.reason.clone(),
-            hats: stored.hats.clone(),
+            hats: hats.join(" "),
+            is_muted,
             since: stored.since,
             subscription: stored.subscription.filter(|_| stored.nick.is_some()),
         }
@@ -139,6 +154,7 @@ impl Affiliations {
         if entry.pending
             || entry.affiliation != Affiliation::None
             || !entry.hats.is_empty()
+            || entry.is_muted
             || is_unaffiliated
         {
             self.by_jid.insert(new.jid.clone(), entry);
@@ -167,6 +183,11 @@ impl Affiliations {
             Affiliation::None => self.own(account.domain()),
             own => own,
         }
+    }
+
+    pub fn is_muted(&self, account: &BareJid) -> bool {
+        self.get(account.as_str())
+            .is_some_and(|entry| entry.is_muted && entry.affiliation < Affiliation::Admin)
     }
 
     /// Where the archive ended when an account, or else its domain, became a member or subscriber.

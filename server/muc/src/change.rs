@@ -108,7 +108,7 @@ struct Removal {
 
 impl Room {
     /// Completes a change before it is stored: ends the subscriptions and reserved nicknames of unaffiliated users who could no
-    /// longer join, and records the archive position at which new memberships begin.
+    /// longer join, and records mutes and the archive position at which new memberships begin.
     pub(crate) fn complete(&self, change: &mut Change, update: &mut Update) {
         let (config, ranks) = match update {
             Update::RankChanges(ranks) => (&self.config, ranks),
@@ -117,6 +117,7 @@ impl Room {
         };
         self.affiliations
             .end_lapsed(config, &mut ranks.affiliations);
+        self.add_mutes(ranks);
         for new in &mut ranks.affiliations {
             let before = self.affiliations.row(&new.jid);
             new.set_positions(before.as_ref(), Position(self.live_position().position));
@@ -318,7 +319,11 @@ impl Room {
                 };
                 to_remove.push((key, code, reason));
             } else if was != affiliation {
-                let role = role::after(occupant.role, was, affiliation, &self.config);
+                let role = if self.affiliations.is_muted(&occupant.account) {
+                    Role::Visitor
+                } else {
+                    role::after(occupant.role, was, affiliation, &self.config)
+                };
                 let before = std::mem::replace(&mut occupant.role, role);
                 occupant.clear_cached_presence();
                 to_announce.push((key, before, reason));

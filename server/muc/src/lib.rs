@@ -38,6 +38,7 @@ mod loading;
 mod mentions;
 mod message;
 mod moderation;
+mod mutes;
 mod notifications;
 mod occupant;
 mod operator_commands;

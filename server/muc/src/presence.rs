@@ -166,7 +166,11 @@ impl Room {
             return;
         };
         let affiliation = self.affiliations.of(&account);
-        let role = role.unwrap_or_else(|| role::initial(affiliation, config));
+        let role = if self.affiliations.is_muted(&account) {
+            Role::Visitor
+        } else {
+            role.unwrap_or_else(|| role::initial(affiliation, config))
+        };
         let (id, shows_jid) = (self.occupant_id(&account), config.shows_jids);
         let presence = self.with_hats(&self.sanitized(&input.stanza), &account);
         // All clients of an occupant share one occupant JID.

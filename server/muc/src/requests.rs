@@ -12,7 +12,7 @@ use eider_xmpp::payload::muc::{Affiliation, Role, entrants};
 use eider_xmpp::stanza::Fragment;
 
 use crate::affiliation::Entry;
-use crate::change::{Change, NO_LONGER_MEMBER, NewRole, RankChanges, Update};
+use crate::change::{Change, NewRole, RankChanges, Update};
 use crate::occupant::Occupant;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
@@ -258,8 +258,7 @@ impl Room {
                 by: Some(input.clone()),
                 ..RankChanges::default()
             };
-            // The status code is only for ended memberships, and this change ends none.
-            self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
+            self.store_ranks(ranks, out)?;
         }
         Ok(())
     }

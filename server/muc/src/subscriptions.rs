@@ -246,11 +246,17 @@ impl Room {
         // If a client of the account has joined, a moderator may have changed its role, for example to mute it. That role applies
         // here too. `notable` includes all occupants whose role does not follow from their affiliation.
         let joined = self.occupants.notable().find(|one| one.account == *account);
+        let role = match joined {
+            Some(joined) => joined.role,
+            None if self.affiliations.is_muted(account) => Role::Visitor,
+            None => role::initial(affiliation, &self.config),
+        };
+
         Some(Occupant {
             jid: self.jid.with_resource(nick).ok()?,
             account: account.clone(),
             affiliation,
-            role: joined.map_or(role::initial(affiliation, &self.config), |one| one.role),
+            role,
             id: self.occupant_id(account),
             clients: SmallVec::new(),
             cached_presence: OnceLock::new(),

@@ -39,7 +39,7 @@ pub struct RoomAffiliation {
     /// The reserved nickname. A row with one is kept even with the affiliation `none`.
     pub nick: Option<String>,
     pub reason: Option<String>,
-    /// XEP-0317: the user's hats in the room's encoding, or empty. A row with hats is kept even with the affiliation `none`.
+    /// The user's hats (XEP-0317) and mute, in the room's encoding. A row with either is kept even with the affiliation `none`.
     pub hats: String,
     /// The last position of the room's archive at the time when the JID became a member of the room or a subscriber. A room that
     /// hides its earlier history lets the JID read only what follows.
