@@ -29,6 +29,8 @@ use crate::{nick, refuse};
 
 /// The most presences whose nicknames are looked up in one query.
 const PRESENCES_MAX: usize = 64;
+/// The highest number that is appended to a displaced nickname.
+const NUMBER_MAX: u8 = 99;
 const TAKEN: &str =
     "this nickname, or a similar one, is the name of somebody who belongs to this room";
 
@@ -43,7 +45,10 @@ impl Room {
         }
         let wanted = stanza.to().and_then(Jid::resource).map(str::to_owned);
         // A room that enforces reserved nicknames gives the sender its reserved one, whichever the presence asks for.
-        let nick = self.enforced_nick(input).map(|(nick, _)| nick).or(wanted)?;
+        let given = self
+            .enforced_nick(input)
+            .or_else(|| self.numbered_nick(input));
+        let nick = given.map(|(nick, _)| nick).or(wanted)?;
         // `input.from.key` identifies the sender's session. If that has joined already, only a different nickname is a request.
         let current = self.occupants.key_of(input.from.key);
         if current.is_some() {
@@ -76,32 +81,68 @@ impl Room {
         holders.iter().all(|holder| holder.as_str() != user) && holders.iter().any(belongs)
     }
 
-    /// Takes a nickname from those who are not among its `holders`: clears their reservation, and kicks the occupant who uses it.
-    /// They may have chosen the nickname before its holder belonged to the room.
+    /// The reserved nickname and its key, if it has replaced the one that a join asks for. Bookmarks still have the old one.
+    pub(crate) fn numbered_nick(&self, input: &Incoming) -> Option<(String, String)> {
+        let entry = self.affiliations.get(input.from.bare.as_str())?;
+        let reserved = entry.reserved_nick()?;
+        let (name, number) = reserved.strip_suffix(')')?.rsplit_once(" (")?;
+        let wanted = input.stanza.to().and_then(Jid::resource)?;
+
+        let is_replacement = number.parse::<u8>().is_ok() && nick::key(name) == nick::key(wanted);
+        if !is_replacement || !input.stanza.has("x", ns::MUC) {
+            return None;
+        }
+        Some((reserved.to_owned(), nick::key(reserved)?))
+    }
+
+    /// A free nickname, such as "Anna (2)", for a member or subscriber who must give up `name`. It is not derived from the
+    /// account's address, which the room may hide.
+    fn replacement_nick(&self, account: &BareJid, name: &str) -> Option<String> {
+        if self.affiliations.of(account) < Affiliation::Member
+            && self.subscription(account.as_str()).is_none()
+        {
+            return None;
+        }
+
+        (2..=NUMBER_MAX)
+            .map(|number| format!("{name} ({number})"))
+            .find(|new| {
+                self.jid.with_resource(new).is_ok()
+                    && nick::key(new).is_some_and(|key| self.is_nick_free(account.as_str(), &key))
+            })
+    }
+
+    /// Takes a nickname from those who are not among its `holders`. They may have chosen it before its holder belonged to the
+    /// room. Members and subscribers get a replacement. Others lose their reservation, and are kicked.
     fn release_nick(&mut self, key: String, holders: &[BareJid]) -> Result<Effects, StanzaError> {
         let mut ranks = RankChanges::default();
-        let reserved_by = self.affiliations.holder(&key);
-        if let Some(jid) =
-            reserved_by.filter(|jid| holders.iter().all(|holder| holder.as_str() != *jid))
+        let mut out = Effects::default();
+
+        if let Some(occupant) = self.occupants.get(&key)
+            && !holders.contains(&occupant.account)
         {
-            let entry = Entry {
-                nick: None,
-                ..self.affiliations.get(jid).cloned().unwrap_or_default()
-            };
+            match self.replacement_nick(&occupant.account, occupant.nick()) {
+                Some(new) => self.impose_nick(&key, &new, &mut out),
+                None => ranks.roles.push(NewRole {
+                    key: key.clone(),
+                    role: Role::None,
+                    reason: Some(TAKEN.to_owned()),
+                }),
+            }
+        }
+
+        if let Some(jid) = self.affiliations.holder(&key)
+            && let Ok(account) = BareJid::parse(jid)
+            && !holders.contains(&account)
+        {
+            let mut entry = self.affiliations.get(jid).cloned().unwrap_or_default();
+            entry.nick = entry
+                .nick
+                .as_deref()
+                .and_then(|old| self.replacement_nick(&account, old));
             ranks.affiliations.push(entry.stored(jid));
         }
-        if self
-            .occupants
-            .get(&key)
-            .is_some_and(|one| !holders.contains(&one.account))
-        {
-            ranks.roles.push(NewRole {
-                key,
-                role: Role::None,
-                reason: Some(TAKEN.to_owned()),
-            });
-        }
-        let mut out = Effects::default();
+
         if !ranks.affiliations.is_empty() || !ranks.roles.is_empty() {
             self.store_ranks(ranks, &mut out)?;
         }
@@ -202,9 +243,15 @@ impl Task {
             return None;
         };
         let nick = room.wanted_nick(input)?;
-        let error = Box::pin(self.claim_nick(&input.from.bare, &nick))
-            .await
-            .err()?;
+        let user = &input.from.bare;
+        let mut error = Box::pin(self.claim_nick(user, &nick)).await.err()?;
+
+        // If the sender had reserved the nickname, the join continues with its replacement.
+        let replacement = self.room().and_then(|room| room.numbered_nick(input));
+        if let Some((replacement, _)) = replacement {
+            error = Box::pin(self.claim_nick(user, &replacement)).await.err()?;
+        }
+
         let mut out = Effects::default();
         out.refuse(input, &error.by(self.jid.to_jid()));
         Some(out)
@@ -223,15 +270,27 @@ impl Task {
         let (Some(room), Some(key)) = (self.room(), nick::key(nick)) else {
             return Ok(());
         };
-        if room.is_closed(user.as_str(), nick, &holders) {
-            return Err(refuse(StanzaCondition::Conflict).text(TAKEN));
-        }
-        if holders.contains(user)
-            && is_of_same_host(&room.jid, user)
-            && room.affiliations.of(user) >= Affiliation::Member
-        {
+
+        let is_closed = room.is_closed(user.as_str(), nick, &holders);
+        let must_release = if is_closed {
+            room.affiliations.holder(&key) == Some(user.as_str())
+                && room.replacement_nick(user, nick).is_some()
+        } else {
+            holders.contains(user)
+                && is_of_same_host(&room.jid, user)
+                && room.affiliations.of(user) >= Affiliation::Member
+        };
+        if must_release {
+            let displaced = room.sessions_of(&key);
             let out = room.release_nick(key, &holders)?;
             self.run_all_effects(out, &mut None).await;
+            for session in &displaced {
+                self.update_seat(session);
+            }
+        }
+
+        if is_closed {
+            return Err(refuse(StanzaCondition::Conflict).text(TAKEN));
         }
         Ok(())
     }

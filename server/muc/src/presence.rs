@@ -103,7 +103,9 @@ impl Room {
     ) -> Result<(), StanzaError> {
         let affiliation = self.admits(input, join.password.as_deref())?;
         let mut nick = wanted.to_owned();
-        let enforced = self.enforced_nick(input);
+        let enforced = self
+            .enforced_nick(input)
+            .or_else(|| self.numbered_nick(input));
         let may_change = self.config.nick_changes || enforced.is_some();
         if let Some((own, own_key)) = enforced.filter(|(own, _)| own != wanted) {
             (nick, key) = (own, own_key);
@@ -323,6 +325,34 @@ impl Room {
         }
         self.announce_old_nick(old_key, out);
         Ok(())
+    }
+
+    pub(crate) fn sessions_of(&self, key: &str) -> Vec<Arc<SessionHandle>> {
+        let clients = self
+            .occupants
+            .get(key)
+            .into_iter()
+            .flat_map(|one| &one.clients);
+        clients.map(|client| client.handle.clone()).collect()
+    }
+
+    /// §7.6: moves all clients of an occupant to a free nickname, although they have not asked for it.
+    pub(crate) fn impose_nick(&mut self, old_key: &str, nick: &str, out: &mut Effects) {
+        let (Some(before), Some(key)) = (self.occupants.get(old_key).cloned(), nick::key(nick))
+        else {
+            return;
+        };
+
+        for client in &before.clients {
+            let input = Incoming {
+                from: client.handle.clone(),
+                stanza: client.last_presence(),
+            };
+            self.rename(&input, &before, nick, out);
+            self.add_client(&input, nick, &key, Some(before.role));
+            self.set_delivery_state(input.from.key, client.delivery_state);
+        }
+        self.announce_presence(&key, before.role, None, out);
     }
 
     /// Takes a client out of its old nickname. If it was the last, the change is broadcast (status 303). Otherwise returns the

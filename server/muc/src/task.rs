@@ -432,7 +432,7 @@ impl Task {
     }
 
     /// Gives a session its current seat, if it is an occupant.
-    fn update_seat(&self, client: &SessionHandle) {
+    pub(crate) fn update_seat(&self, client: &SessionHandle) {
         if let RoomState::Room(room) = &self.state
             && let Some(occupant) = room.occupants().of(client.key)
         {
