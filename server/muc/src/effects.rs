@@ -106,9 +106,9 @@ impl Task {
             }
             Effect::Store(change, update) => return self.store(change, update).await,
             Effect::Post(notification) => self.post_all(*notification, queue, done.take()),
-            Effect::Account(input, account, from) => {
+            Effect::Account(request) => {
                 let shared = self.shared.clone();
-                let work = async move { shared.ask_account(&input, account, from).await };
+                let work = async move { shared.ask_account(*request).await };
                 spawn_job(work, done.take());
             }
             Effect::Archive(input, senders) => self.query_archive(input, senders, done.take()),

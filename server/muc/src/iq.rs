@@ -13,7 +13,7 @@ use eider_xmpp::stanza::{IqType, Stanza};
 
 use crate::access::Refusal;
 use crate::affiliation::Entry;
-use crate::room::{Effect, Effects, Incoming, Room};
+use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
 /// Maximum number of unanswered requests between occupants.
@@ -147,8 +147,12 @@ impl Room {
             return Ok(());
         }
         if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
-            let (account, from) = (target.account.clone(), requester.jid.to_jid());
-            out.0.push(Effect::Account(input.clone(), account, from));
+            out.0.push(Effect::Account(Box::new(AccountRequest {
+                input: input.clone(),
+                account: target.account.clone(),
+                occupant: requester.jid.to_jid(),
+                shows_jids: self.config.shows_jids,
+            })));
             return Ok(());
         }
         // Prefer the newest client that is connected. The others are waiting for their sessions to be resumed.

@@ -102,6 +102,15 @@ pub struct Notification {
     pub parties: Option<Parties>,
 }
 
+/// An IQ that is answered from an occupant's account.
+pub struct AccountRequest {
+    pub input: Incoming,
+    pub account: BareJid,
+    /// The requester's address in the room.
+    pub occupant: Jid,
+    pub shows_jids: bool,
+}
+
 /// An action that the room's task carries out. Effects are carried out in order.
 pub enum Effect {
     /// Sends a reply to a client. A full mailbox does not refuse it.
@@ -120,8 +129,8 @@ pub enum Effect {
     Store(Change, Box<Update>),
     /// Sends a message to an account.
     Post(Box<Notification>),
-    /// Answers an IQ to an occupant from this account's data, such as its vCard. The JID is the requester's occupant JID.
-    Account(Incoming, BareJid, Jid),
+    /// Answers an IQ to an occupant from this account's data, such as its vCard.
+    Account(Box<AccountRequest>),
     /// Answers from the archive, with the real JIDs that the requester may see.
     Archive(Incoming, Senders),
     /// Answers with the room's vCard.

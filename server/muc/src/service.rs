@@ -43,7 +43,7 @@ use crate::config::RoomConfig;
 use crate::database_turns::DatabaseTurns;
 use crate::rate_limit::RateLimiter;
 use crate::recent_occupants::RecentOccupants;
-use crate::room::{Event, HostLimits, Ids, Incoming};
+use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming};
 use crate::task::{Job, Task, Work};
 use crate::{Follow, abandoned_rooms, delivery, mentions};
 
@@ -443,13 +443,25 @@ impl Shared {
     }
 
     /// §17.4: answers a request to an occupant from its account (for example for the vCard) instead of from its client.
-    pub(crate) async fn ask_account(&self, input: &Incoming, account: BareJid, from: Jid) {
+    pub(crate) async fn ask_account(&self, request: AccountRequest) {
+        let input = &request.input;
+        let account = request.account;
         let payload = input.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(routes)) = (payload, self.routes()) else {
             return;
         };
+
+        let is_remote = self.remote_domains.has(&account.to_jid());
+        let is_read = request_kind(&input.stanza) == Some(false);
+        // In an anonymous room, an answer that only contacts get would reveal who is behind a nickname.
+        let from = if request.shows_jids && is_read && !is_remote {
+            input.from.full.clone()
+        } else {
+            request.occupant
+        };
+
         let stanza = input.stanza.addressed(&from, &account.to_jid());
-        if self.remote_domains.has(&account.to_jid()) {
+        if is_remote {
             let answer = self
                 .remote_domains
                 .ask(|id| stanza.rewrite().id(id).build())
