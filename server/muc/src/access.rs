@@ -136,7 +136,9 @@ impl Access<'_> {
 
     /// Checks that a user may get the room's messages. `is_inside` is true for occupants and subscribers.
     pub(crate) fn read(self, user: &BareJid, is_inside: bool) -> Result<(), Refusal> {
-        let affiliation = self.enter(user, is_inside)?;
+        // Owners can read the password in the room's configuration.
+        let knows_password = is_inside || self.affiliations.of(user) == Affiliation::Owner;
+        let affiliation = self.enter(user, knows_password)?;
         if is_inside || self.config.public_log || affiliation > Affiliation::None {
             return Ok(());
         }

@@ -127,7 +127,8 @@ impl Model {
     fn may_read(&self, person: Person, id: RoomId) -> Verdict {
         let room = &self.rooms[id];
         let has_log = !room.has_no_public_log || room.rank(person) >= Rank::Member;
-        self.admits(person, id) & (room.is_inside(person) | (has_log && room.password.is_none()))
+        let needs_password = room.password.is_some() && room.rank(person) != Rank::Owner;
+        self.admits(person, id) & (room.is_inside(person) | (has_log && !needs_password))
     }
 
     /// Whether a person can read a message in the room's archive.
@@ -376,8 +377,10 @@ impl Model {
         // A member through their domain may have the room in the list. Their own membership or subscription requires it.
         let listed = (May & (room.rank(reader) >= Rank::Member)) | standing.since.is_some();
         // The list belongs to the account and not to a session. So a room with a password is required there only for a
-        // subscriber, and being an occupant is not enough.
-        let needs_occupancy = room.password.is_some() && standing.subscribed.is_none();
+        // subscriber or an owner, and being an occupant is not enough.
+        let needs_occupancy = room.password.is_some()
+            && standing.subscribed.is_none()
+            && standing.rank != Rank::Owner;
         self.may_read_archived(reader, id, value) & listed & must_if(!needs_occupancy)
     }
 
