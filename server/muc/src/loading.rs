@@ -243,7 +243,9 @@ impl Task {
         // Add steps with the subject and with whether real JIDs are visible, for clients that may have missed a change. A session
         // that rejoins is resent all steps since the older of the room's last two checkpoints. Two calls move both to the current
         // step, so that the steps of loading are not resent for that reason.
-        room.note_room_state();
+        if !stored_list.iter().any(|one| room.is_known_state_mark(one)) {
+            room.note_room_state();
+        }
         room.notes.checkpoint();
         room.notes.checkpoint();
         let live = room.live_position();

@@ -283,10 +283,8 @@ impl Room {
         }
     }
 
-    /// The occupants whose departure some client has not received yet, to be stored with the room's current occupants. Each is
-    /// listed under its address in the room instead of its real JID. Loading the room finds no session with that address, and
-    /// therefore announces the departure again.
-    pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
+    /// The step up to which every client has everything, or `u64::MAX` if all are up to date.
+    fn step_known_to_all(&self) -> u64 {
         let clients = self.occupants.clients();
         let steps = clients.map(|(_, client)| {
             let step = match client.delivery_state {
@@ -300,7 +298,41 @@ impl Room {
                 None => step,
             }
         });
-        let since = steps.min().unwrap_or(u64::MAX);
+        steps.min().unwrap_or(u64::MAX)
+    }
+
+    /// An entry for the stored occupant list if some clients are not up to date, but none has missed a subject or a configuration
+    /// change. Eider 0.3 ignores it, because it has neither a nickname nor a role.
+    pub fn known_state_mark(&self) -> Option<RoomOccupant> {
+        let since = self.step_known_to_all();
+        let is_missed_state =
+            |note: &Note| note.step > since && note.forms.with_jid.kind() == Kind::Message;
+        if since == u64::MAX
+            || since < self.notes.dropped_step
+            || self.notes.entries.iter().any(is_missed_state)
+        {
+            return None;
+        }
+
+        Some(RoomOccupant {
+            jid: self.jid.as_str().to_owned(),
+            nick: String::new(),
+            role: String::new(),
+            presence: Bytes::new(),
+            sent_up_to: Position::default(),
+            knows_occupants: true,
+        })
+    }
+
+    pub fn is_known_state_mark(&self, stored: &RoomOccupant) -> bool {
+        stored.jid == self.jid.as_str()
+    }
+
+    /// The occupants whose departure some client has not received yet, to be stored with the room's current occupants. Each is
+    /// listed under its address in the room instead of its real JID. Loading the room finds no session with that address, and
+    /// therefore announces the departure again.
+    pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
+        let since = self.step_known_to_all();
         let notes = self.notes.entries.iter().filter(|note| note.step > since);
         let gone = notes.filter(|note| is_unavailable_presence(&note.forms.with_jid));
         let gone = gone.filter_map(|note| note.forms.with_jid.from()?.to_full());

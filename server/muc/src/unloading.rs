@@ -135,12 +135,15 @@ impl StoredOccupants {
     /// The list has three kinds of entries. A current client is listed under its full JID. A departure that some client has not
     /// received yet is listed under the former occupant's address in the room, for which the load finds no session, so it
     /// announces the departure again. A role that differs from the one that the user's affiliation gives is listed under the bare
-    /// JID, without a nickname.
+    /// JID, without a nickname. [`Room::known_state_mark`] can follow.
     pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
         let clients = StoredOccupants::clients(room, now).chain(room.unsent_departures());
         StoredOccupants {
             room: room.id(),
-            occupants: clients.chain(room.granted()).collect(),
+            occupants: clients
+                .chain(room.granted())
+                .chain(room.known_state_mark())
+                .collect(),
         }
     }
 
