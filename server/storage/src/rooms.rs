@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::sql::{Sql, statement};
+use crate::sql::{Row, Sql, statement};
 use crate::{AccountId, Error, HookEvent, Position, Timestamp};
 
 /// What a room's owners have set, and its subject.
@@ -312,20 +312,20 @@ pub trait Rooms: Sql {
             self.dialect().is_among("$2")
         );
         let rows = self.select(statement!(sql, domain, rooms)).await?;
-        rows.all(|row| {
-            let nodes: Option<i64> = row.get(7)?;
-            let after = Position(row.get(8)?);
-            let affiliation = RoomAffiliation {
-                jid: row.get(1)?,
-                affiliation: row.get(2)?,
-                nick: row.get(3)?,
-                reason: row.get(4)?,
-                hats: row.get(5)?,
-                since: Position(row.get(6)?),
-                subscription: nodes.map(|nodes| RoomSubscription { nodes, after }),
-            };
-            Ok((row.get(0)?, affiliation))
-        })
+        rows.all(|row| Ok((row.get(0)?, read_affiliation(row)?)))
+    }
+
+    /// The row of one JID in one room.
+    async fn room_affiliation_of(
+        &self,
+        service: &str,
+        name: &str,
+        jid: &str,
+    ) -> Result<Option<RoomAffiliation>, Error> {
+        let sql = "SELECT room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after FROM room_affiliation
+                   WHERE room = (SELECT id FROM room WHERE service = $1 AND name = $2) AND jid = $3";
+        let rows = self.select(statement!(sql, service, name, jid)).await?;
+        rows.first(read_affiliation)
     }
 
     /// The position just before a room's newest `count` messages, or `after` if that is later.
@@ -345,3 +345,17 @@ pub trait Rooms: Sql {
 }
 
 pub(crate) const NO_ROOM: Error = Error::Conflict("the room no longer exists");
+
+fn read_affiliation(row: &Row) -> Result<RoomAffiliation, Error> {
+    let nodes: Option<i64> = row.get(7)?;
+    let after = Position(row.get(8)?);
+    Ok(RoomAffiliation {
+        jid: row.get(1)?,
+        affiliation: row.get(2)?,
+        nick: row.get(3)?,
+        reason: row.get(4)?,
+        hats: row.get(5)?,
+        since: Position(row.get(6)?),
+        subscription: nodes.map(|nodes| RoomSubscription { nodes, after }),
+    })
+}

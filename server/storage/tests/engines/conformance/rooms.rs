@@ -291,6 +291,8 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     assert!(all.iter().map(|one| one.room.id).eq([ids[2], room]));
     assert_eq!(all[1].entry, subscriber);
     assert_eq!((all[1].delivered, all[1].last), (stored[1], stored[2]));
+    let found = s.room_affiliation_of(SERVICE, "c", bob).await;
+    assert_eq!(found.unwrap(), Some(subscriber));
     // Both the filter for subscriptions and the page after room `a` leave only room `c`.
     for (only_subscribed, after) in [(true, ""), (false, all[0].jid.as_str())] {
         let page = s.room_memberships(bob, only_subscribed, after, 1).await;
