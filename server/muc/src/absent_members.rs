@@ -76,7 +76,7 @@ impl Task {
     ///
     /// Returns the stanzas of all `AbsenceNotifier`s as effects for the room's task to carry out, except those for users who may
     /// not be notified. For a message that was not archived, this also starts the push notifications.
-    pub(crate) async fn report(
+    pub(crate) async fn notify_absent(
         &mut self,
         message: &Stanza,
         position: i64,

@@ -55,9 +55,9 @@ impl Task {
     /// from the room's archive, and `Card` with the room's own vCard.
     ///
     /// `Commit` archives a message before it is broadcast. `Store` writes a change of the room to the database, and returns it to
-    /// the state machine as an event. `Report` notifies absent members of a message; it is unrelated to abuse reports. It results
-    /// in `Post` effects, which are messages to accounts, and are sent in batches. `Publish` sends an event to the followers
-    /// only, and `Subscribed` tells the sessions of some accounts that their subscriptions have changed.
+    /// the state machine as an event. `NotifyAbsent` results in `Post` effects, which are messages to accounts, and are sent in
+    /// batches. `Publish` sends an event to the followers only, and `Subscribed` tells the sessions of some accounts that their
+    /// subscriptions have changed.
     async fn run_one_effect(
         &mut self,
         effect: Effect,
@@ -122,8 +122,8 @@ impl Task {
                 }
             }
             Effect::Retract(retraction) => return Box::pin(self.retract(*retraction, done)).await,
-            Effect::Report(message, position, at) => {
-                return self.report(&message, position, at).await;
+            Effect::NotifyAbsent(message, position, at) => {
+                return self.notify_absent(&message, position, at).await;
             }
         }
         Effects::default()

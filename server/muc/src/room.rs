@@ -138,7 +138,7 @@ pub enum Effect {
     /// Retracts a message.
     Retract(Box<Retraction>),
     /// Notifies absent members about a message, given with its archive position and time.
-    Report(Stanza, i64, Timestamp),
+    NotifyAbsent(Stanza, i64, Timestamp),
     /// Sends an event that occupants do not get to the sessions of subscribers.
     Publish(Box<Publication>),
     /// Reports changed subscriptions to the sessions of these accounts, and then sends the reply, if any.
@@ -404,7 +404,7 @@ impl Room {
         }
         out.reflect(stanza.clone(), position);
         if to_archive {
-            out.0.push(Effect::Report(stanza, position, now));
+            out.0.push(Effect::NotifyAbsent(stanza, position, now));
         }
     }
 

@@ -181,7 +181,7 @@ impl Bench {
                 | Effect::Archive(..)
                 | Effect::Card(..)
                 | Effect::Read(..)
-                | Effect::Report(..)
+                | Effect::NotifyAbsent(..)
                 | Effect::Publish(_)
                 | Effect::Subscribed(..)
                 | Effect::Retract(..) => {}
