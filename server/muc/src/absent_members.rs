@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use eider_core::account::reach::PrivacyList;
-use eider_storage::{Error, Timestamp};
+use eider_storage::{Error, Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
@@ -72,18 +72,18 @@ impl Shared {
 
 impl Task {
     /// Tells absent members about a message that the room has sent to its occupants. `position` is its place in the room's
-    /// archive, or 0 if it was not archived.
+    /// archive, if it was archived.
     ///
     /// Returns the stanzas of all `AbsenceNotifier`s as effects for the room's task to carry out, except those for users who may
     /// not be notified. For a message that was not archived, this also starts the push notifications.
     pub(crate) async fn notify_absent(
         &mut self,
         message: &Stanza,
-        position: i64,
+        position: Option<Position>,
         at: Timestamp,
     ) -> Effects {
         // The push notifications for an archived message are started by its commit instead.
-        if position == 0 {
+        if position.is_none() {
             let wakes = self.wakes(message).await;
             if let Some(push) = self.shared.post.delivery.push() {
                 // A *wake* is a push notification for one account. `false` says that no commit has recorded it as pending, so the

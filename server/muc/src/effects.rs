@@ -96,12 +96,17 @@ impl Task {
             Effect::Read(to, read_position) => {
                 self.read_next_page(to, read_position, Duration::ZERO)
             }
-            // A message that is not archived (`false`) is sent at once, unless it would overtake others that await their commit.
-            Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
-                return self.broadcast_unstored(stanza, &from);
-            }
-            Effect::Commit(stanza, from, to_archive) => {
-                self.commit(stanza, from, to_archive, Redaction::default(), done.take())
+            Effect::Commit {
+                stanza,
+                sender,
+                is_archived,
+            } => {
+                // A message that is not archived is sent at once, unless it would overtake others that await their commit.
+                if !is_archived && self.committing.is_empty() {
+                    return self.broadcast_unstored(stanza, &sender);
+                }
+                let nothing = Redaction::default();
+                self.commit(stanza, sender, is_archived, nothing, done.take())
                     .await;
             }
             Effect::Store(change, update) => return self.store(change, update).await,
@@ -114,19 +119,22 @@ impl Task {
             Effect::Archive(input, senders) => self.query_archive(input, senders, done.take()),
             Effect::Publish(publication) => Box::pin(self.publish(&publication)).await,
             Effect::Subscribed(accounts, reply) => self.report_subscriptions(accounts, reply, done),
-            Effect::Card(input) => {
-                if let RoomState::Room(room) = &self.state {
-                    let (shared, id) = (self.shared.clone(), room.id());
-                    let work = async move { shared.show_card(&input, id).await };
-                    spawn_job(work, done.take());
-                }
-            }
+            Effect::Card(input) => self.query_card(input, done),
             Effect::Retract(retraction) => return Box::pin(self.retract(*retraction, done)).await,
             Effect::NotifyAbsent(message, position, at) => {
                 return self.notify_absent(&message, position, at).await;
             }
         }
         Effects::default()
+    }
+
+    fn query_card(&self, input: Incoming, done: &mut Option<oneshot::Sender<Stored>>) {
+        if let RoomState::Room(room) = &self.state {
+            let shared = self.shared.clone();
+            let id = room.id();
+            let work = async move { shared.show_card(&input, id).await };
+            spawn_job(work, done.take());
+        }
     }
 
     /// Answers an archive query in the background. `senders` says which real JIDs the requester may see, and `hidden` is the

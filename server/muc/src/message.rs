@@ -154,8 +154,11 @@ impl Room {
             // If the room has begun to show real JIDs, store the position up to which senders stay anonymous in the archive.
             self.end_anonymous_period(out);
         }
-        let real = input.from.full.clone();
-        out.0.push(Effect::Commit(message, real, to_archive));
+        out.0.push(Effect::Commit {
+            stanza: message,
+            sender: input.from.full.clone(),
+            is_archived: to_archive,
+        });
         Ok(())
     }
 
@@ -191,8 +194,11 @@ impl Room {
         if to_archive {
             self.end_anonymous_period(out);
         }
-        out.0
-            .push(Effect::Commit(message, input.from.full.clone(), to_archive));
+        out.0.push(Effect::Commit {
+            stanza: message,
+            sender: input.from.full.clone(),
+            is_archived: to_archive,
+        });
         Ok(())
     }
 

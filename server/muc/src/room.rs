@@ -55,8 +55,8 @@ pub enum Event {
     Received(Incoming, Option<Box<Message>>),
     /// A persistent change has been stored and can be applied.
     Stored(Box<Update>),
-    /// A message has been committed at this archive position, or at 0 if it is not archived.
-    Committed(Stanza, i64),
+    /// A message has been committed. It has a position if it is archived.
+    Committed(Stanza, Option<Position>),
     /// A client has missed something that can no longer be sent to it, so it must be removed.
     Lost(Arc<SessionHandle>),
     /// An account was removed, or the host with this domain was erased.
@@ -123,8 +123,12 @@ pub enum Effect {
     Broadcast(Frame),
     /// Sends a client what it has missed since this position.
     Read(Arc<SessionHandle>, ReadPosition),
-    /// Commits a message from this real JID. If the flag is false, the message is only ordered and not archived.
-    Commit(Stanza, Jid, bool),
+    /// Commits a message, given its sender's real JID. One that is not archived is only ordered.
+    Commit {
+        stanza: Stanza,
+        sender: Jid,
+        is_archived: bool,
+    },
     /// Stores a change, which then returns to the room as [`Event::Stored`].
     Store(Change, Box<Update>),
     /// Sends a message to an account.
@@ -138,7 +142,7 @@ pub enum Effect {
     /// Retracts a message.
     Retract(Box<Retraction>),
     /// Notifies absent members about a message, given with its archive position and time.
-    NotifyAbsent(Stanza, i64, Timestamp),
+    NotifyAbsent(Stanza, Option<Position>, Timestamp),
     /// Sends an event that occupants do not get to the sessions of subscribers.
     Publish(Box<Publication>),
     /// Reports changed subscriptions to the sessions of these accounts, and then sends the reply, if any.
@@ -389,20 +393,26 @@ impl Room {
     }
 
     /// §7.4: adds the stanza-id to a committed message and reflects it to all occupants.
-    fn committed(&mut self, stanza: &Stanza, position: i64, now: Timestamp, out: &mut Effects) {
+    fn committed(
+        &mut self,
+        stanza: &Stanza,
+        position: Option<Position>,
+        now: Timestamp,
+        out: &mut Effects,
+    ) {
         let mut stanza = stanza.clone();
-        if position > 0 {
-            let id = self.ids.messages.encode(self.id, position);
+        if let Some(position) = position {
+            let id = self.ids.messages.encode(self.id, position.0);
             let id = stanza_id::fragment(self.jid.as_str(), &id);
             stanza = stanza.rewrite().append(&id).build();
         }
-        // Whether the message is of a kind that is archived. Its position is still 0 if the host disables archives.
+        // Whether the message is of a kind that is archived. It still has no position if the host disables archives.
         let to_archive = hints::is_kept(&stanza);
         if to_archive {
             let max = self.history_max();
             self.history.push(&stanza, &self.jid, now, max);
         }
-        out.reflect(stanza.clone(), position);
+        out.reflect(stanza.clone(), position.unwrap_or_default().0);
         if to_archive {
             out.0.push(Effect::NotifyAbsent(stanza, position, now));
         }

@@ -78,8 +78,7 @@ impl Task {
         let hooks = &self.shared.sessions.hooks;
         // Sends the webhook events. Both `false` say that nothing was stored: neither the message nor its events.
         hooks.delivered(&hooks.room_message(&self.jid, from, &stanza, false), false);
-        // Archive position 0 means that the message is not archived, so it gets no stanza-id.
-        self.apply(Event::Committed(stanza, 0))
+        self.apply(Event::Committed(stanza, None))
     }
 
     /// Runs the checks of a change that the state machine cannot, because they read accounts: whether the requester may add these

@@ -24,7 +24,7 @@ use eider_core::messages::message::Message;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resumable::Lineage;
-use eider_storage::{RoomGone, RoomOccupant};
+use eider_storage::{Position, RoomGone, RoomOccupant};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -320,6 +320,7 @@ impl Task {
         let Committing { stanza, done, .. } = oldest;
         match answer {
             Ok(Ok(position)) => {
+                let position = (position > 0).then_some(Position(position));
                 let work = Work::Event(Event::Committed(stanza, position));
                 self.handle_job(Job { work, done }).await;
                 self.since_trim += 1;

@@ -167,10 +167,13 @@ impl Bench {
                         tell(to.handle.full.as_str(), stanza.clone(), false);
                     }
                 }
-                Effect::Commit(stanza, _, to_archive) => {
-                    // A message that is not archived is reported as committed at position 0.
-                    self.position += i64::from(to_archive);
-                    let position = if to_archive { self.position } else { 0 };
+                Effect::Commit {
+                    stanza,
+                    is_archived,
+                    ..
+                } => {
+                    self.position += i64::from(is_archived);
+                    let position = is_archived.then_some(Position(self.position));
                     queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
                 }
                 Effect::Store(_, update) => {

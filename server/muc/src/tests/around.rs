@@ -366,7 +366,7 @@ fn slow_mode_ignores_a_message_that_was_not_stored() {
         };
         let Effects(effects) = bench.room.apply(Event::Received(input, None), Timestamp(1));
         effects.into_iter().find_map(|effect| match effect {
-            Effect::Commit(sent, ..) => Some(sent),
+            Effect::Commit { stanza, .. } => Some(stanza),
             _ => None,
         })
     };
