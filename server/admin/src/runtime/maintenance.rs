@@ -166,6 +166,8 @@ async fn clean(
         rows += rows_or_warn("applying retention and quota to account archives", retained);
         let retained = retention::retain_rooms(storage, &host.rooms_domain(), keep, now).await;
         rows += rows_or_warn("applying retention and quota to room archives", retained);
+        let retained = retention::retain_reported(storage, &host.name, keep).await;
+        rows += rows_or_warn("applying retention to reported messages", retained);
     }
     // Sweep last, because the sweep deletes the shared stanzas that no archive refers to after retention.
     rows += rows_or_warn("deleting leftover rows", sweep(storage, now).await);

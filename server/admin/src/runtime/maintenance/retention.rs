@@ -84,6 +84,27 @@ pub(super) async fn retain_rooms(
     }
 }
 
+/// Deletes the expired copies in abuse reports. A room's own retention does not apply, because its owner may be the writer.
+pub(super) async fn retain_reported(
+    storage: &dyn Storage,
+    host: &str,
+    keep: ArchiveRetention,
+) -> Result<u64, Error> {
+    let Some(before) = keep.not_before else {
+        return Ok(0);
+    };
+
+    let mut rows = 0;
+    loop {
+        let step = storage.report_copies_expire(host, before, ROWS_PER_STEP);
+        match step.await? {
+            0 => return Ok(rows),
+            deleted => rows += deleted,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
 /// Applies retention and quota to several archives. An archive that is unreadable, or in an archive database that is down, does not
 /// stop the others.
 async fn retain_all(
