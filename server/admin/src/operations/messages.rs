@@ -166,6 +166,19 @@ impl Route {
 }
 
 impl MessageSend {
+    /// A disabled account can send nothing, but its messages can still be retracted.
+    async fn sending_account(&self, context: &Context, from: &str) -> Result<BareJid, Failure> {
+        let has_content = !self.body.is_empty()
+            || self.attachment.is_some()
+            || self.xml.is_some()
+            || self.replace.is_some();
+        if self.retract.is_some() && !has_content {
+            acting::any_account(context, from).await
+        } else {
+            acting::account(context, from).await
+        }
+    }
+
     /// The sender of a message to a user.
     async fn sender(&self, context: &Context, to: &Jid) -> Result<BareJid, Failure> {
         if self.nick.is_some() {
@@ -176,7 +189,7 @@ impl MessageSend {
             return Err(Failure::new(FailureKind::Usage, what));
         }
         if let Some(from) = &self.from {
-            return acting::account(context, from).await;
+            return self.sending_account(context, from).await;
         }
         if context.config.host(to.domain()).is_none() {
             let what = format!("{} is not a user or a room of this server", self.to);
@@ -192,7 +205,7 @@ impl MessageSend {
     async fn in_room(&self, context: &Context, host: &str) -> Result<Route, Failure> {
         let room = rooms::named(&self.to, &context.config)?;
         let sender = match &self.from {
-            Some(from) => acting::account(context, from).await?,
+            Some(from) => self.sending_account(context, from).await?,
             None => acting::address(host)?.bare(),
         };
         if sender.domain() != host {

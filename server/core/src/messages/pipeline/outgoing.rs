@@ -87,7 +87,7 @@ impl Outgoing<'_> {
 
     /// Whether the sender is a host or a bare account, and not a client. Only the server and privileged components (XEP-0356)
     /// can send from these addresses.
-    fn is_by_server(&self) -> bool {
+    pub(super) fn is_by_server(&self) -> bool {
         self.from.is_bare() && self.config.host(self.from.domain()).is_some()
     }
 

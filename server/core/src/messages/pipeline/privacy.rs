@@ -30,6 +30,16 @@ fn invitation_parties(account: &CachedAccount, stanza: &Stanza, attribute: &str)
         .collect()
 }
 
+/// Lets a backend's retraction pass the users' own lists, because a report comes with a block. It must have no other content.
+fn is_exempt(out: &Outgoing<'_>, stanza: &Stanza, refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::BlockList | Refusal::PrivacyList)
+        && out.is_by_server()
+        && stanza.has("retract", ns::RETRACTION)
+        && stanza
+            .children()
+            .all(|child| child.is("retract", ns::RETRACTION) || child.is("store", ns::HINTS))
+}
+
 /// Whether a recipient appears offline to the sender only because sessions hide their presence.
 pub(super) struct SeemsOffline {
     /// The addressed resource does.
@@ -49,7 +59,10 @@ impl Pipeline {
             return Ok(());
         };
         let list = PrivacyList::At(&self.sessions, out.from, Traffic::Other);
-        let check = |other: &Jid| account.check(other, list).map_err(Refusal::own_error);
+        let check = |other: &Jid| match account.check(other, list) {
+            Err(refusal) if !is_exempt(out, stanza, &refusal) => Err(refusal.own_error()),
+            _ => Ok(()),
+        };
         check(out.to)?;
         invitation_parties(account, stanza, "to")
             .iter()
@@ -64,7 +77,11 @@ impl Pipeline {
         stanza: &Stanza,
     ) -> bool {
         let list = PrivacyList::At(&self.sessions, out.to, Traffic::Message);
-        let refuses = |sender: &Jid| !account.allows(sender, list);
+        let refuses = |sender: &Jid| {
+            account
+                .check(sender, list)
+                .is_err_and(|refusal| !is_exempt(out, stanza, &refusal))
+        };
         refuses(out.from)
             || invitation_parties(account, stanza, "from")
                 .iter()
