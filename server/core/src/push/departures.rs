@@ -21,7 +21,6 @@ use eider_xmpp::stanza::{PresenceType, Stanza};
 
 use super::Push;
 use crate::account::cache::MaybeAccount;
-use crate::conversations::ROOMS_MAX;
 use crate::sessions::SessionHandle;
 
 impl Push {
@@ -104,20 +103,20 @@ impl Push {
             return;
         }
         let recording = async {
-            // List all of the account's rooms from the start, and not only the subscribed ones.
-            let all = self
+            let name = room.localpart().unwrap_or_default();
+            let row = self
                 .storage
-                .room_memberships(account.as_str(), false, "", ROOMS_MAX);
-            let membership = all.await?.into_iter().find(|one| one.jid == room.as_str());
+                .room_affiliation_of(room.domain(), name, account.as_str());
+            let membership = row.await?.filter(|row| row.takes_part());
             if membership
                 .as_ref()
-                .is_some_and(|membership| membership.entry.subscription.is_some())
+                .is_some_and(|membership| membership.subscription.is_some())
             {
                 return Ok(());
             }
             // `left` is empty if the account has no membership in the room at all. Nothing is recorded then, but its
             // notifications and badges are still updated.
-            let left = Vec::from_iter(membership.map(|membership| membership.jid));
+            let left = Vec::from_iter(membership.map(|_| room.as_str().to_owned()));
             self.states.note_rooms(account, &left, &[]).await?;
             self.note_changed_state(account, room).await;
             Ok::<(), Error>(())
