@@ -41,6 +41,7 @@ mod newer_database;
 mod notifications;
 mod oidc;
 mod operators;
+mod overload;
 mod pages;
 mod postgres_upgrade;
 mod proxies;

@@ -5,10 +5,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use eider_base::metrics::Values;
+use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Cluster, Kind, Server, eider, is_long, require_root};
 use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::run::PASSWORD;
@@ -240,4 +242,77 @@ async fn a_full_cluster_alerts_and_takes_over_the_sessions_of_a_failed_member() 
         Ok(try_resume().await.is_ok())
     })
     .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_memory_of_emptied_queues_returns_to_the_system() -> Result<()> {
+    const MIB: f64 = 1_048_576.0;
+    let server = Server::start(Kind::Eider, "limits.session_queue_bytes = '128MiB'")?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let mut anna = log_in(&server, "anna").await?.context("refused")?;
+    anna.enable_sm(true, false).await?;
+    let before = metric(&server, "eider_limit_used", MEMORY).await?;
+
+    // The server keeps these until the client acknowledges them.
+    let message = format!(
+        "<message type='headline' to='{}'><body>{}</body></message>",
+        anna.jid,
+        "x".repeat(60_000)
+    );
+    for _ in 0..400 {
+        anna.send(message.as_bytes()).await?;
+        anna.until(|node| node.attr("type") == Some("headline"))
+            .await?;
+    }
+    ensure!(metric(&server, "eider_heap_bytes", &[]).await? > 20.0 * MIB);
+    let peak = metric(&server, "eider_resident_bytes", &[]).await?;
+
+    anna.send(b"<a xmlns='urn:xmpp:sm:3' h='400'/>").await?;
+    until_within(TIMEOUT, "the memory is free", async || {
+        let used = metric(&server, "eider_limit_used", MEMORY).await?;
+        let resident = metric(&server, "eider_resident_bytes", &[]).await?;
+        Ok(used < before + 8.0 * MIB && resident < peak - 15.0 * MIB)
+    })
+    .await?;
+    anna.barrier().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_member_sheds_only_resumable_clients_when_another_has_room() -> Result<()> {
+    let database = Arc::new(Postgres::start(&["fsync=off"])?);
+    let cluster = Cluster::plan(database, 2, "login.iterations = 4096")?;
+    block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.await_keeper()))?;
+    let full = &cluster.members[0];
+    let users: Vec<_> = (0..24).map(|number| format!("u{number}")).collect();
+    full.add_accounts(&users, PASSWORD).await?;
+    let mut plain = Vec::new();
+    let mut resumable = Vec::new();
+    for user in &users {
+        plain.push(log_in(full, user).await?.context("refused")?);
+        let mut client = log_in(full, user).await?.context("refused")?;
+        client.enable_sm(true, true).await?;
+        resumable.push(client);
+    }
+
+    block_in_place(|| cluster.run(&[1]).and_then(|()| cluster.await_balanced()))?;
+    for client in plain.iter_mut().chain(&mut resumable) {
+        client.barrier().await?;
+    }
+    ensure!(metric(full, "eider_connections", &[]).await? == 48.0);
+    let moved = metric(&cluster.members[1], "eider_sessions", &[]).await?;
+    ensure!(moved > 0.0);
+
+    full.change_config("limits.memory_bytes = 1000")?;
+    full.command(&["reload".to_owned()], "").await?;
+    until_within(TIMEOUT, "the connections are closed", async || {
+        Ok(metric(full, "eider_connections", &[]).await? <= 48.0 - moved / 2.0)
+    })
+    .await?;
+    for client in &mut plain {
+        client.barrier().await?;
+    }
+    let waiting = metric(full, "eider_sessions", &[]).await?
+        + metric(&cluster.members[1], "eider_sessions", &[]).await?;
+    ensure!(waiting == 48.0, "{waiting} sessions are left");
+    Ok(())
 }
