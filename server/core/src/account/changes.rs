@@ -92,6 +92,14 @@ impl Change {
         }
     }
 
+    fn revokes_push(&self) -> bool {
+        match self {
+            // An unusable password is going to be refused.
+            Change::Password(password) => sasl::prepare_password(password).is_ok(),
+            other => matches!(other, Change::Update(StatusUpdate::DisabledBySource(true))),
+        }
+    }
+
     fn affects_shared_contacts(&self) -> bool {
         match self {
             Change::Add(_) | Change::Create(_) | Change::Remove | Change::Enable(_) => true,
@@ -402,6 +410,10 @@ impl AccountChanges {
             };
             // Revoke the console sessions, API tokens and hooks that this change ends, before it is stored.
             self.end_grants(account, change).await?;
+            if change.revokes_push() {
+                // After the change, an error would make the requester believe that the old password still applies.
+                self.push().remove_others(&jid, requester).await?;
+            }
             if matches!(change, Change::Remove) {
                 // Delete the rooms and nodes that the account abandons. An address that has no account keeps its own.
                 if storage
@@ -442,11 +454,11 @@ impl AccountChanges {
             let mut handles = self.sessions.of(&jid);
             handles.retain(|handle| requester.is_none_or(|requester| requester.key != handle.key));
             let closed = end(&handles, reason).await;
-            if matches!(
-                change,
-                Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
-            ) {
-                self.push().password_changed(&jid, requester).await;
+            // One of those sessions may have registered during the change.
+            if change.revokes_push()
+                && let Err(error) = self.push().remove_others(&jid, requester).await
+            {
+                tracing::warn!(account = jid, %error, "cannot remove push registrations after a password change");
             }
             Ok(closed)
         })

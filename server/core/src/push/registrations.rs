@@ -202,17 +202,22 @@ impl Push {
 
     /// Removes all registrations except those of the session that changed the password. A device that knew only the old one must
     /// get nothing more.
-    pub async fn password_changed(&self, account: &str, by: Option<&SessionHandle>) {
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn remove_others(
+        &self,
+        account: &str,
+        by: Option<&SessionHandle>,
+    ) -> Result<(), Error> {
         let Ok(account) = BareJid::parse(account) else {
-            return;
+            return Ok(());
         };
         let own_resource = by
             .filter(|by| by.bare == account)
             .and_then(|by| by.full.resource());
         let is_other = |device: &Device| own_resource != Some(device.resource.as_str());
-        if let Err(error) = self.remove(&account, is_other).await {
-            tracing::warn!(%account, %error, "cannot remove push registrations after a password change");
-        }
+        self.remove(&account, is_other).await.map(drop)
     }
 
     pub(super) async fn remove(

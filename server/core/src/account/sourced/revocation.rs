@@ -65,7 +65,7 @@ impl AccountChanges {
         let closed = self
             .kick_locally(&account.to_jid(), Kick::CredentialsChanged)
             .await;
-        self.push().password_changed(account.as_str(), None).await;
+        self.push().remove_others(account.as_str(), None).await?;
         Ok(closed)
     }
 }
