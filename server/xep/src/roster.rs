@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eider_base::errors::unconfirmed;
 use eider_config::{Config, Feature};
 use eider_core::presence::{Effects, Presence, roster_limits, roster_push};
 use eider_core::roster::{RosterReply, Rosters};
@@ -95,7 +96,9 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
     let (lock, push, effects) = roster.write(&request.config, change).await?;
     presence.push_roster(&request.to, &push);
     drop(lock);
-    presence.run_effects(&request.config, effects).await;
+    if !presence.run_effects(&request.config, effects).await {
+        return Err(unconfirmed());
+    }
     Ok(None)
 }
 

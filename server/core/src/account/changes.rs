@@ -423,7 +423,7 @@ impl AccountChanges {
                 {
                     events.extend(leftovers::delete(self, storage, config, &jid).await?);
                 }
-                self.notify_contacts_of_removal(&jid).await;
+                self.notify_contacts_of_removal(&jid).await?;
             }
             let before = self.before_new_policy(&jid, change).await?;
             let stored = match invitation {
@@ -464,12 +464,18 @@ impl AccountChanges {
         })
     }
 
-    async fn notify_contacts_of_removal(&self, account: &str) {
+    /// A temporary error stops the removal, because the name's next owner would inherit the remaining subscriptions. An account
+    /// whose own data is corrupt must still be removable.
+    async fn notify_contacts_of_removal(&self, account: &str) -> Result<(), eider_storage::Error> {
         let Ok(bare) = account.parse::<BareJid>() else {
-            return;
+            return Ok(());
         };
-        if let Err(error) = self.presence.leaving(&bare).await {
-            tracing::warn!(account, %error, "cannot notify the contacts of an account that is being removed");
+        match self.presence.leaving(&bare).await {
+            Err(error) if !error.is_transient() => {
+                tracing::warn!(account, %error, "cannot notify the contacts of an account that is being removed");
+                Ok(())
+            }
+            result => result,
         }
     }
 

@@ -481,8 +481,13 @@ impl Presence {
                 effects.add_stanza(account, &from, Request::Unsubscribed);
             }
         }
-        self.run_effects(&config, effects).await;
+
+        let is_complete = self.run_effects(&config, effects).await;
         self.rosters.forget(cache.id);
+        if !is_complete {
+            let why = "cannot update the rosters of the account's contacts";
+            return Err(eider_storage::Error::Unavailable(why.into()));
+        }
         Ok(())
     }
 
