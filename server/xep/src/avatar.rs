@@ -21,7 +21,7 @@ use futures_util::future::BoxFuture;
 use quick_cache::sync::Cache;
 
 use crate::pep::Pep;
-use crate::{Request, Spec, Status, Target};
+use crate::{Request, Spec, Status, Target, storage_error};
 
 pub(crate) const SPEC: Spec = Spec {
     number: 398,
@@ -199,7 +199,7 @@ impl Avatars {
                 Element::new("nick", ns::NICK).with_text(name),
             ));
         }
-        if hash != old_hash && self.current(id).await.is_none_or(|own| own.is_empty()) {
+        if hash != old_hash && self.current(id).await?.is_none_or(|own| own.is_empty()) {
             changes.extend(photo.map_or_else(
                 || removal_requests(old_hash),
                 |photo| publish_requests(&photo, &hash),
@@ -226,7 +226,10 @@ impl Avatars {
 
     /// Checks whether a completed pubsub request changed the account's avatar. Any change to the metadata node can: a publish,
     /// retract, purge or delete.
-    pub async fn after(&self, request: &Request) {
+    ///
+    /// # Errors
+    /// If the vCard cannot be updated. Publishing again repairs it.
+    pub async fn after(&self, request: &Request) -> Result<(), StanzaError> {
         let is_about = |node: &str| {
             request
                 .payload
@@ -235,73 +238,87 @@ impl Avatars {
         };
         let id = request.session.as_ref().and_then(|session| session.account);
         let Some(id) = id.filter(|_| request.set && request.is_own()) else {
-            return;
+            return Ok(());
         };
         if is_about(ns::AVATAR_DATA) || is_about(ns::AVATAR_METADATA) {
             self.public.remove(&id);
         }
         if is_about(ns::AVATAR_METADATA) {
-            self.metadata_changed(request, id).await;
+            self.metadata_changed(request, id).await?;
         }
+        Ok(())
     }
 
     /// §3.1: copies a changed PEP avatar to the vCard, or removes the photo if the avatar was removed.
-    async fn metadata_changed(&self, request: &Request, id: AccountId) {
-        let account = &request.to;
-        let Some(photo) = self.published(account).await else {
-            return;
+    async fn metadata_changed(&self, request: &Request, id: AccountId) -> Result<(), StanzaError> {
+        let Some(metadata) = self.item(&request.to, ns::AVATAR_METADATA, None).await? else {
+            return Ok(());
+        };
+        let photo = match metadata {
+            // Metadata without any children means that there is no avatar.
+            Some(metadata) if metadata.first_child().is_some() => {
+                let Some(photo) = self.published(&request.to, &metadata).await? else {
+                    return Ok(());
+                };
+                Some(photo)
+            }
+            _ => None,
         };
         let hash = photo.as_ref().map(Self::hash).unwrap_or_default();
-        if *self.current(id).await.unwrap_or_default() == *hash {
-            return;
+        if *self.current(id).await?.unwrap_or_default() == *hash {
+            return Ok(());
         }
-        let stored = match self.storage.vcard_get(id).await {
-            Ok(stored) => stored,
-            Err(error) => {
-                return tracing::warn!(%account, %error, "cannot copy the avatar to the vCard");
-            }
-        };
+
+        let stored = self.storage.vcard_get(id).await;
+        let stored = stored.map_err(|error| storage_error(&error))?;
         let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
         let card = vcard::with_photo(card.unwrap_or_else(vcard::empty), photo.as_ref());
         let written = VCard {
             xml: card.to_xml(),
             photo_hash: hash.clone(),
         };
-        match self.storage.vcard_set(id, Some(&written)).await {
-            Ok(()) => {
-                self.hashes.insert(id, Some(hash.into()));
-                self.announce(request);
-            }
-            Err(error) => tracing::warn!(%account, %error, "cannot copy the avatar to the vCard"),
-        }
+        let set = self.storage.vcard_set(id, Some(&written)).await;
+        set.map_err(|error| storage_error(&error))?;
+
+        self.hashes.insert(id, Some(hash.into()));
+        self.announce(request);
+        Ok(())
     }
 
-    /// The published avatar. `Some(None)` if it was removed, and `None` if it is unreadable or does not match its hash.
-    async fn published(&self, account: &BareJid) -> Option<Option<Photo>> {
-        let Some(metadata) = self.item(account, ns::AVATAR_METADATA, None).await? else {
-            return Some(None);
-        };
-        // An `<info/>` with a URL describes an image outside PEP. Metadata without any children means that there is no avatar.
+    /// The image that `metadata` describes. `None` if it is missing, is malformed or does not match its hash.
+    async fn published(
+        &self,
+        account: &BareJid,
+        metadata: &Element,
+    ) -> Result<Option<Photo>, StanzaError> {
+        // An `<info/>` with a URL describes an image outside PEP.
         let Some(info) = metadata
             .children()
             .find(|info| info.is("info", ns::AVATAR_METADATA) && info.attr("url").is_none())
         else {
-            return metadata.first_child().is_none().then_some(None);
+            return Ok(None);
         };
-        let id = info.attr("id")?;
-        let data = self.item(account, ns::AVATAR_DATA, Some(id)).await??;
-        let bytes = vcard::decode(&data.text())?;
-        let photo = Photo::new(bytes, info.attr("type").unwrap_or_default());
-        (Self::hash(&photo) == id).then_some(Some(photo))
+        let Some(id) = info.attr("id") else {
+            return Ok(None);
+        };
+
+        let data = self
+            .item(account, ns::AVATAR_DATA, Some(id))
+            .await?
+            .flatten();
+        let bytes = data.and_then(|data| vcard::decode(&data.text()));
+        let photo = bytes.map(|bytes| Photo::new(bytes, info.attr("type").unwrap_or_default()));
+        Ok(photo.filter(|photo| Self::hash(photo) == id))
     }
 
-    /// The payload of an item, or of the newest one: `Some(None)` where there is none, `None` where it cannot be read.
+    /// The payload of an item, or of the newest one: `Some(None)` if there is none, `None` if the node refuses the request. Only
+    /// a temporary failure is an error.
     async fn item(
         &self,
         account: &BareJid,
         node: &str,
         id: Option<&str>,
-    ) -> Option<Option<Element>> {
+    ) -> Result<Option<Option<Element>>, StanzaError> {
         let wanted = id.map(|id| Element::new("item", ns::PUBSUB).with_attr("id", id));
         let items = Element::new("items", ns::PUBSUB)
             .with_attr("node", node)
@@ -309,23 +326,32 @@ impl Avatars {
             .with_children(wanted);
         let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(items);
         let answer = match self.pep.items(account, &pubsub).await {
-            Ok(answer) => answer?,
-            Err(error) if error.condition == StanzaCondition::ItemNotFound => return Some(None),
-            Err(_) => return None,
+            Ok(Some(answer)) => answer,
+            Err(error) if error.condition == StanzaCondition::ItemNotFound => {
+                return Ok(Some(None));
+            }
+            Err(error) if error.kind == ErrorType::Wait && error.limit.is_none() => {
+                return Err(error);
+            }
+            Ok(None) | Err(_) => return Ok(None),
         };
-        let item = answer.child("items", ns::PUBSUB)?.first_child();
-        Some(item.and_then(Element::first_child).cloned())
+        let items = answer.child("items", ns::PUBSUB);
+        Ok(items.map(|items| items.first_child().and_then(Element::first_child).cloned()))
     }
 
-    /// The hash of the account's photo, empty if its vCard has none. `None` if there is no vCard or it cannot be read.
-    pub async fn current(&self, id: AccountId) -> Option<Arc<str>> {
+    /// The hash of the account's photo, empty if its vCard has none. `None` if there is no vCard.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn current(&self, id: AccountId) -> Result<Option<Arc<str>>, StanzaError> {
         if let Some(hash) = self.hashes.get(&id) {
-            return hash;
+            return Ok(hash);
         }
-        let card = self.storage.vcard_get(id).await.ok()?;
+        let card = self.storage.vcard_get(id).await;
+        let card = card.map_err(|error| storage_error(&error))?;
         let hash = card.map(|card| Arc::<str>::from(card.photo_hash));
         self.hashes.insert(id, hash.clone());
-        hash
+        Ok(hash)
     }
 
     /// Whether strangers may see the avatar of the account that sends a presence. False if that cannot be read.
@@ -351,7 +377,7 @@ impl Avatars {
         if vcard::parse_update(client_update.as_ref()) == Update::NoPhoto {
             return presence.clone();
         }
-        let Some(hash) = self.current(id).await else {
+        let Ok(Some(hash)) = self.current(id).await else {
             return presence.clone();
         };
         if vcard::parse_update(client_update.as_ref()) == Update::Hash(hash.to_string()) {

@@ -188,7 +188,7 @@ impl Pep {
                 // Refuses to publish a nickname or a vCard4 with a name that is assigned to another user.
                 avatars.pep().check_names(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
-                avatars.after(&request).await;
+                avatars.after(&request).await?;
                 Ok(answer)
             }),
         };

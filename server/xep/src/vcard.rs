@@ -161,7 +161,7 @@ impl VCards {
             xml,
             photo_hash: photo_hash.clone(),
         };
-        let before = self.avatars.current(account).await.unwrap_or_default();
+        let before = self.avatars.current(account).await?.unwrap_or_default();
         let set = self.storage.vcard_set(account, Some(&written)).await;
         set.map_err(|error| storage_error(&error))?;
         self.avatars
