@@ -150,7 +150,7 @@ impl Binding {
     }
 
     /// Stores a SASL2 client's new resource, and ends its sessions with the old one, so that revoking the client reaches all its
-    /// sessions. Returns why the new session must end, if the client was revoked meanwhile.
+    /// sessions. Returns why the new session must end, if the client was revoked meanwhile or a revocation would miss it.
     pub(super) async fn record_resource(&self, handle: &Arc<SessionHandle>) -> Option<Kick> {
         let (account, client) = self.account.zip(self.login_basis.client.as_ref())?;
         let resource = handle.full.resource()?;
@@ -159,6 +159,9 @@ impl Binding {
             Ok(None) => return Some(Kick::ClientRevoked),
             Err(error) => {
                 tracing::warn!(jid = %handle.full, %error, "cannot store a client's resource");
+                if error.is_transient() && !is_session_of(handle, &client.resource) {
+                    return Some(Kick::DatabaseFailed);
+                }
                 client.resource.clone()
             }
         };

@@ -74,6 +74,7 @@ impl SessionEnd {
             SessionEnd::Kicked(Kick::AccountGone) => "account gone",
             SessionEnd::Kicked(Kick::CredentialsChanged) => "password changed",
             SessionEnd::Kicked(Kick::ClientRevoked) => "client revoked",
+            SessionEnd::Kicked(Kick::DatabaseFailed) => "database failed",
             SessionEnd::Overflow => "over its bound",
             SessionEnd::HostGone => "host gone",
             SessionEnd::Drained => "server stops",
@@ -94,7 +95,9 @@ impl SessionEnd {
                 StreamCondition::NotAuthorized
             }
             SessionEnd::Kicked(Kick::CredentialsChanged) => StreamCondition::Reset,
-            SessionEnd::Overflow => StreamCondition::ResourceConstraint,
+            SessionEnd::Overflow | SessionEnd::Kicked(Kick::DatabaseFailed) => {
+                StreamCondition::ResourceConstraint
+            }
             SessionEnd::HostGone => StreamCondition::HostGone,
             SessionEnd::Drained => StreamCondition::SystemShutdown,
         };

@@ -21,6 +21,8 @@ pub enum Kick {
     CredentialsChanged,
     /// Its client was revoked (`not-authorized`).
     ClientRevoked,
+    /// The database failed while its login was being checked or recorded (`resource-constraint`).
+    DatabaseFailed,
 }
 
 /// Counts the changes of accounts that end their sessions.
@@ -99,7 +101,7 @@ impl LoginBasis {
             Ok(_) => Some(Kick::AccountGone),
             Err(error) => {
                 tracing::warn!(%account, %error, "cannot check whether a login is still valid; the client must log in again");
-                Some(Kick::CredentialsChanged)
+                Some(Kick::DatabaseFailed)
             }
         }
     }
@@ -112,7 +114,7 @@ impl LoginBasis {
             Ok(_) => Some(Kick::ClientRevoked),
             Err(error) => {
                 tracing::warn!(%error, "cannot check whether a client was revoked; it must log in again");
-                Some(Kick::CredentialsChanged)
+                Some(Kick::DatabaseFailed)
             }
         }
     }

@@ -87,6 +87,8 @@ pub async fn check_new_session(
     let revoked = Mark::TokensRevoked(&Account::of(account))
         .get(storage)
         .await;
-    // After an error, the client must log in again too.
-    (!revoked.is_ok_and(|revoked| revoked < Some(opened))).then_some(Kick::CredentialsChanged)
+    match revoked {
+        Ok(revoked) => (revoked >= Some(opened)).then_some(Kick::CredentialsChanged),
+        Err(_) => Some(Kick::DatabaseFailed),
+    }
 }
