@@ -37,7 +37,7 @@ pub use devices::Devices;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
-use eider_base::{fault, tasks};
+use eider_base::{fault, retry, tasks};
 use eider_config::{ConfigWatch, Feature};
 use eider_storage::{AccountId, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -265,7 +265,8 @@ impl Push {
         let loading = async move {
             let _permit = permit;
             for (account, select) in accounts {
-                match this.accounts.load(&account).await {
+                let loaded = retry::while_transient(|| this.accounts.load(&account)).await;
+                match loaded {
                     Ok(Some(account)) => {
                         if let Some(wake) = select(&account) {
                             this.wake(&wake, false);

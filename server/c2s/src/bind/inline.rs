@@ -175,10 +175,7 @@ impl Binding {
             }
         }
         let (push, new) = (self.parts.presence.push.clone(), handle.clone());
-        let moved = run_to_completion(async move { push.change_resource(&new, &old).await });
-        if let Err(error) = moved.await {
-            tracing::warn!(jid = %handle.full, %error, "cannot move a client's push registration to its new resource");
-        }
+        run_to_completion(push.change_resource(new, old)).await;
         None
     }
 

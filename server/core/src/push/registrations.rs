@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_storage::{AccountId, Error, PushRegistration, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -147,11 +147,28 @@ impl Push {
         self.update_sessions(account).await
     }
 
-    /// Moves the registrations of a client that has bound another resource to its new session.
-    ///
-    /// # Errors
-    /// Fails if a query fails.
-    pub async fn change_resource(&self, session: &SessionHandle, old: &str) -> Result<(), Error> {
+    /// Moves the registrations of a client that has bound another resource to its new session. After a failure, that is repeated
+    /// in the background until the session ends.
+    pub async fn change_resource(self: Arc<Self>, session: Arc<SessionHandle>, old: String) {
+        if self.move_registrations(&session, &old).await.is_ok() {
+            return;
+        }
+
+        tasks::spawn(async move {
+            // An attempt is never cancelled, because it must invalidate the cache after its write.
+            let attempt = || async {
+                if session.ended().is_cancelled() {
+                    return Ok(());
+                }
+                self.move_registrations(&session, &old).await
+            };
+            if let Err(error) = retry::while_transient(attempt).await {
+                tracing::warn!(jid = %session.full, %error, "cannot move a client's push registration to its new resource");
+            }
+        });
+    }
+
+    async fn move_registrations(&self, session: &SessionHandle, old: &str) -> Result<(), Error> {
         let Some((id, resource)) = session.account.zip(session.full.resource()) else {
             return Ok(());
         };

@@ -9,7 +9,7 @@
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_xmpp::jid::Jid;
 use foldhash::fast::FixedState;
 use quick_cache::sync::Cache;
@@ -156,7 +156,8 @@ impl Push {
     pub fn wake_silently(self: &Arc<Self>, session: &SessionHandle) {
         let (this, full) = (self.clone(), session.full.clone());
         let waking = async move {
-            let Ok(known) = this.accounts.load(&full.bare()).await else {
+            let account = full.bare();
+            let Ok(known) = retry::while_transient(|| this.accounts.load(&account)).await else {
                 return this.metrics.push("dropped");
             };
             let summary = Summary::silent(Silent::Resume, full.clone());
