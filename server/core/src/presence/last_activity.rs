@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use eider_base::metrics::Metrics;
-use eider_base::{clock, tasks};
+use eider_base::{clock, retry, tasks};
 use eider_storage::{AccountId, LastActivity, Storage, Timestamp};
 use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
@@ -83,14 +83,18 @@ impl Drop for LastActivities {
     }
 }
 
+async fn write(storage: &dyn Storage, id: AccountId, last: &LastActivity) {
+    let written = retry::while_transient(|| storage.account_set_last_activity(id, last));
+    if let Err(error) = written.await {
+        tracing::warn!(%error, "cannot store the last activity of an account");
+    }
+}
+
 async fn write_all(shared: &Shared, storage: &dyn Storage) {
     shared.added.notified().await;
     let waiting = shared.waiting.lock().clone();
     let writing = stream::iter(waiting).for_each_concurrent(WRITES_AT_ONCE, async |(id, last)| {
-        let written = storage.account_set_last_activity(id, &last);
-        if let Err(error) = written.await {
-            tracing::warn!(%error, "cannot store the last activity of an account");
-        }
+        write(storage, id, &last).await;
         // The entry stays in memory until it can be read from the database.
         let mut waiting = shared.waiting.lock();
         if waiting.get(&id) == Some(&last) {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eider_base::retry;
 use eider_base::slots::Slots;
 use eider_storage::{Error, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -34,9 +35,8 @@ impl Presence {
         accounts.extend(self.sessions.all().iter().map(|one| one.bare.clone()));
         accounts.retain(|account| slots.contains(&self.sessions.peers.slot(account.as_str())));
         for account in accounts {
-            if self.is_served(&account.to_jid())
-                && let Err(error) = self.repeat_requests_of(&account, taken_at).await
-            {
+            let repeated = retry::while_transient(|| self.repeat_requests_of(&account, taken_at));
+            if let Err(error) = repeated.await {
                 tracing::warn!(%account, %error, "cannot repeat subscription requests after a failover");
             }
         }
@@ -47,6 +47,10 @@ impl Presence {
         account: &BareJid,
         taken_at: Timestamp,
     ) -> Result<(), Error> {
+        if !self.is_served(&account.to_jid()) {
+            return Ok(());
+        }
+
         let own = self.load_account_retrying(account).await;
         let config = self.config.borrow().clone();
         for contact in own.contacts.iter() {
