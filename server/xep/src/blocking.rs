@@ -119,7 +119,7 @@ impl Blocking {
                     reports = examined.map_err(|error| storage_error(&error))?;
                 }
                 self.change(request, session, account, change).await?;
-                self.store_reports(request, session, reports).await;
+                self.store_reports(request, session, reports).await?;
                 Ok(None)
             }
             _ => Err(StanzaError::new(StanzaCondition::BadRequest)),
@@ -170,10 +170,10 @@ impl Blocking {
             eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
             other => storage_error(&other),
         })?;
-        if let Change::Block(jids) = &change {
-            let updated = self.presence.blocked(&session.bare, jids).await;
-            log_presence(&session.bare, updated);
-        }
+        let hidden = match &change {
+            Change::Block(jids) => self.presence.blocked(&session.bare, jids).await,
+            Change::Unblock(_) | Change::UnblockAll => Ok(()),
+        };
         privacy::push_default(self, session).await;
         let (sessions, presence) = (self.sessions.clone(), self.presence.clone());
         let account = session.bare.clone();
@@ -185,6 +185,7 @@ impl Blocking {
             }
             log_presence(&account, presence.unblocked(&account, &unblocked).await);
         });
+        hidden.map_err(|error| incomplete(&error))?;
         Ok(None)
     }
 
@@ -235,7 +236,7 @@ impl Blocking {
         request: &Request,
         session: &SessionHandle,
         reports: Vec<Submitted>,
-    ) {
+    ) -> Result<(), StanzaError> {
         let account = &session.bare;
         let now = eider_base::clock::timestamp();
         for submitted in reports {
@@ -269,9 +270,11 @@ impl Blocking {
             };
             match added.await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
+                Err(error) if error.is_transient() => return Err(incomplete(&error)),
                 Err(error) => tracing::warn!(%account, %error, "cannot store an abuse report"),
             }
         }
+        Ok(())
     }
 
     /// Empties the list, and returns the addresses that were on it.
@@ -284,6 +287,12 @@ impl Blocking {
             .filter_map(|jid| Jid::parse(jid).ok())
             .collect())
     }
+}
+
+/// The error for a block that is in force, but whose presence or reports have failed. Repeating the request completes it.
+fn incomplete(error: &eider_storage::Error) -> StanzaError {
+    storage_error(error)
+        .text("the address is blocked, but the request is incomplete: send it again")
 }
 
 /// Logs a failure to update presence.

@@ -4,12 +4,15 @@
 //! `share_presence(a, b, false, false)` sends the current presence of `a` to `b`. The two flags, if set, would send unavailable
 //! presence instead, and report a changed subscription.
 
+use std::sync::Arc;
+
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::covers;
 
 use super::broadcast::probe;
 use super::{AccountData, Presence, refuses, unavailable_of};
 use crate::sessions::SessionHandle;
+use crate::sessions::mailbox::Missed;
 
 impl Presence {
     /// Sends unavailable presence to each of the newly blocked `jids` that could see the account's presence. Call it once the new
@@ -38,8 +41,34 @@ impl Presence {
     /// Exchanges current presence between the account and those of the newly unblocked `jids` that are its contacts.
     ///
     /// # Errors
-    /// If the database fails.
+    /// If the database fails permanently. After a temporary error, presence is exchanged with all contacts in the background.
     pub async fn unblocked(
+        self: &Arc<Self>,
+        account: &BareJid,
+        jids: &[Jid],
+    ) -> Result<(), eider_storage::Error> {
+        match self.exchange_presence(account, jids).await {
+            Err(error) if error.is_transient() => {}
+            result => return result,
+        }
+        if jids.is_empty() {
+            return Ok(());
+        }
+
+        self.defer_account(account.as_str());
+        let missed = Missed {
+            presence: true,
+            events: false,
+        };
+        for session in self.sessions.of(account.as_str()) {
+            if session.priority().is_some() {
+                self.resend_missed(&session, missed);
+            }
+        }
+        Ok(())
+    }
+
+    async fn exchange_presence(
         &self,
         account: &BareJid,
         jids: &[Jid],
