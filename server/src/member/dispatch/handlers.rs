@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use eider_admin::operations::sessions::listing;
 use eider_admin::operations::{components, federation};
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_core::account::clients::Clients;
 use eider_core::messages::cross_member::own_side;
 use eider_core::messages::writer::SERVICE_WEIGHT;
@@ -351,9 +351,20 @@ impl Handle<Dispatcher> for messages::AccountGone {
 impl Handle<Dispatcher> for messages::ComponentsChanged {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(reloader) = &dispatcher.reloader
-            && let Err(error) = components::load_added(&*dispatcher.parts.storage, reloader).await
+            && components::load_added(&*dispatcher.parts.storage, reloader)
+                .await
+                .is_err()
         {
-            tracing::warn!(%error, "cannot load the components that were added on another member");
+            let storage = dispatcher.parts.storage.clone();
+            let reloader = reloader.clone();
+            // Only an administrator's command causes this message, so few of these tasks can wait.
+            tasks::spawn(async move {
+                let loaded =
+                    retry::while_transient(|| components::load_added(&*storage, &reloader));
+                if let Err(error) = loaded.await {
+                    tracing::warn!(%error, "cannot load the components that were added on another member");
+                }
+            });
         }
         receipt.done();
     }
