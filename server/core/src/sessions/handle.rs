@@ -102,6 +102,8 @@ pub struct SessionHandle {
     pub presence_resend: BackgroundTask,
     /// Sends the last items of the pubsub nodes that the client is interested in.
     pub last_items: BackgroundTask,
+    /// Resends the last items of the pubsub service after missed notifications.
+    pub pubsub_resend: BackgroundTask,
 }
 
 impl SessionHandle {
@@ -163,6 +165,7 @@ impl SessionHandle {
             retracting: Mutex::default(),
             presence_resend: BackgroundTask::default(),
             last_items: BackgroundTask::default(),
+            pubsub_resend: BackgroundTask::default(),
         }
     }
 

@@ -325,6 +325,12 @@ impl Mailbox {
         self.inner.lock().limit_bytes = limit_bytes;
     }
 
+    /// Records that a pubsub notification could not be delivered, so that the session gets the last items again.
+    pub fn note_missed_event(&self) {
+        self.inner.lock().missed.events = true;
+        self.announce_gap();
+    }
+
     /// Queues a stanza. One always fits into an empty queue.
     ///
     /// # Errors

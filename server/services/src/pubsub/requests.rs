@@ -361,30 +361,26 @@ fn info(request: &Request) -> Element {
 /// Sends the last items when a client comes online or has missed notifications, and follows changes of presence subscriptions.
 struct Watcher(Weak<Shared>);
 
-impl Watcher {
-    fn send_last_items(&self, session: &Arc<SessionHandle>) {
-        let (shared, session) = (self.0.clone(), session.clone());
-        tasks::spawn(async move {
-            if let Some(shared) = shared.upgrade()
-                && let Err(error) = shared.last_items(&session).await
-            {
-                tracing::warn!(jid = %session.full, %error, "cannot send the last pubsub items to a client");
-            }
-        });
+async fn send_last_items(shared: Weak<Shared>, session: Arc<SessionHandle>) {
+    if let Some(shared) = shared.upgrade()
+        && let Err(error) = shared.last_items(&session).await
+    {
+        tracing::warn!(jid = %session.full, %error, "cannot send the last pubsub items to a client");
     }
 }
 
 impl PresenceWatcher for Watcher {
     fn available(&self, session: &Arc<SessionHandle>, _: &Stanza, initial: bool) {
         if initial {
-            self.send_last_items(session);
+            tasks::spawn(send_last_items(self.0.clone(), session.clone()));
         }
     }
 
     fn unavailable(&self, _: &Arc<SessionHandle>) {}
 
     fn missed_events(&self, session: &Arc<SessionHandle>) {
-        self.send_last_items(session);
+        let sending = send_last_items(self.0.clone(), session.clone());
+        session.pubsub_resend.start(session.ended(), sending);
     }
 
     /// Rechecks the subscriptions of a contact who no longer sees an account's presence, because access to its nodes may depend

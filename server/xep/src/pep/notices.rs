@@ -1,7 +1,7 @@
 //! XEP-0163 §4.3: delivers PEP notifications to sessions on this server, on other cluster members and on remote servers.
 
 use eider_base::metrics::Metrics;
-use eider_core::account::cache::CachedAccount;
+
 use eider_core::account::reach::PrivacyList;
 use eider_core::peers::{handled, messages};
 use eider_core::sessions::mailbox::Delivery;
@@ -67,9 +67,19 @@ impl Pep {
         let Some(service) = stanza.from().map(Jid::bare) else {
             return;
         };
-        if self.blocks(&to.bare(), &service).await != Ok(false) {
-            return;
+        match self.blocks(&to.bare(), &service).await {
+            Ok(false) => {}
+            Err(error) if error.is_transient() => {
+                for session in self.parts.sessions.of(to.bare_str()) {
+                    if session.priority().is_some() {
+                        session.mailbox.note_missed_event();
+                    }
+                }
+                return;
+            }
+            Ok(true) | Err(_) => return,
         }
+
         let addressed = stanza.rewrite().to(to.clone()).build();
         if self.parts.remote_domains.has(to) {
             return self.parts.remote_domains.tell(addressed);
