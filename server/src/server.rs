@@ -252,7 +252,8 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     let stop = setup.lifecycle.soft_stop().clone();
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     let config = setup.reloader.current();
-    lifecycle::with_extended_timeout(erasure::disable_restored_accounts(&**storage, &config)).await;
+    lifecycle::with_extended_timeout(erasure::disable_restored_accounts(&**storage, &config))
+        .await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();

@@ -24,6 +24,7 @@ use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_muc::Rooms;
 use eider_storage::{AccountId, ErasedRooms, Storage, Timestamp};
+use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -257,12 +258,26 @@ pub(crate) async fn has_restored_accounts(
 
 /// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
 /// needs the keeper and the rooms, and can take long.
-pub async fn disable_restored_accounts(storage: &dyn Storage, config: &Config) {
+///
+/// # Errors
+/// If the database fails temporarily. Other failures are only logged, because they would stop every start.
+pub async fn disable_restored_accounts(
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<(), eider_storage::Error> {
     // If the file is damaged, `sync_list` reports that, and the database's entries still apply.
     let _ = list::merge(storage, &config.data_directory).await;
     if let Err(failure) = disable_due(storage, config).await {
-        tracing::warn!("cannot disable the accounts that a restore has brought back: {failure}");
+        let why = format!("cannot disable the accounts that a restore has brought back: {failure}");
+        if failure
+            .stanza_error
+            .is_some_and(|error| error.kind == ErrorType::Wait)
+        {
+            return Err(eider_storage::Error::Unavailable(why));
+        }
+        tracing::warn!("{why}");
     }
+    Ok(())
 }
 
 async fn disable_due(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
