@@ -56,6 +56,7 @@ mod spam;
 mod spreadsheets;
 mod start;
 mod talk;
+mod temporary_errors;
 mod tidy;
 mod tools;
 mod upkeep;
