@@ -90,8 +90,7 @@ pub struct RunningServer {
 
 /// The cluster's administrative functions, as one member provides them.
 pub trait ClusterCommands: Send + Sync {
-    /// The cluster's status. With `seen_here`, the leader is not queried, and the details that only it knows are missing.
-    fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>>;
+    fn status(&self, from: StatusFrom) -> BoxFuture<'_, Result<ClusterStatus, Failure>>;
 
     /// Why automatic recovery could not work now. `None` if it could, or is turned off.
     fn recovery_problem(&self) -> Option<String>;
@@ -117,6 +116,14 @@ pub trait ClusterCommands: Send + Sync {
 
     /// Saves a snapshot of the Raft store, and returns the file's path.
     fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>>;
+}
+
+/// Whose view of the cluster a status shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum StatusFrom {
+    /// It needs no query, and lacks the details that only the leader knows.
+    ThisMember,
+    Leader,
 }
 
 /// Where a configuration is read from: fixed in a command, reloaded in a server.
@@ -274,8 +281,8 @@ impl Commands {
         };
         let hosts = address::queried_hosts(&request);
         let result = request.0.invoke(&context).await.and_then(|value| {
-            // An empty list may be due to a mistyped host, so check that the host exists. A list with items is not checked, because
-            // records such as the audit log outlive their host.
+            // An empty list may be due to a mistyped host, so check that the host exists. A list with items is not checked,
+            // because records such as the audit log outlive their host.
             if value.as_array().is_some_and(Vec::is_empty) {
                 for host in &hosts {
                     context.require_host(host)?;

@@ -115,7 +115,7 @@ pub struct View {
     /// The home of each slot.
     pub homes: Vec<Run>,
     /// The successor of each slot: the run that takes it over if its home fails.
-    pub heirs: Vec<Run>,
+    pub successors: Vec<Run>,
     /// This member's run, and the live runs that have announced whether they are ready to take slots.
     pub runs: BTreeSet<Run>,
 }
@@ -125,7 +125,7 @@ impl Default for View {
         View {
             revision: 0,
             homes: vec![NOBODY; ALL_SLOTS],
-            heirs: vec![NOBODY; ALL_SLOTS],
+            successors: vec![NOBODY; ALL_SLOTS],
             runs: BTreeSet::new(),
         }
     }
@@ -138,8 +138,8 @@ impl View {
     }
 
     /// The run that takes over a slot if its home fails.
-    pub fn heir(&self, slot: Slot) -> Run {
-        self.heirs[slot.index()]
+    pub fn successor(&self, slot: Slot) -> Run {
+        self.successors[slot.index()]
     }
 }
 

@@ -42,9 +42,8 @@ pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before a failed operation is retried.
 pub(crate) const RETRY: Duration = Duration::from_millis(200);
 
-/// The callbacks through which the election controls its own member. Despite the name, that member need not be the home of any
-/// slot. `src/member/` implements them.
-pub trait Home: Send + Sync {
+/// The callbacks through which the election controls its own member. `src/member/` implements them.
+pub trait KeeperDuties: Send + Sync {
     /// Starts to act as the keeper. The previous keeper is already fenced.
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
@@ -89,13 +88,13 @@ pub struct KeeperElection {
 
 /// Spawns a task whose panic exits the process. A member with a frozen view of the cluster would misroute its clients forever.
 pub(crate) fn spawn_essential(
-    home: &Arc<dyn Home>,
+    duties: &Arc<dyn KeeperDuties>,
     work: impl Future<Output = ()> + Send + 'static,
 ) {
-    let (home, work) = (home.clone(), Tasks::current().spawn(work));
+    let (duties, work) = (duties.clone(), Tasks::current().spawn(work));
     Tasks::current().spawn(async move {
         if work.await.is_err_and(|error| error.is_panic()) {
-            home.end("a task that tracks the other members panicked");
+            duties.end("a task that tracks the other members panicked");
         }
     });
 }
@@ -106,7 +105,7 @@ impl KeeperElection {
         store: Store,
         runs: Arc<dyn Runs>,
         run: Run,
-        home: Arc<dyn Home>,
+        duties: Arc<dyn KeeperDuties>,
     ) -> Arc<KeeperElection> {
         let election = Arc::new(KeeperElection {
             store,
@@ -124,8 +123,8 @@ impl KeeperElection {
             is_keeper: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });
-        spawn_essential(&home, election.clone().follow_membership(home.clone()));
-        spawn_essential(&home, election.clone().follow(home.clone()));
+        spawn_essential(&duties, election.clone().follow_membership(duties.clone()));
+        spawn_essential(&duties, election.clone().follow(duties.clone()));
         election
     }
 
@@ -238,7 +237,7 @@ impl KeeperElection {
     }
 
     /// Follows the keeper record, and takes over if there is no keeper.
-    async fn follow(self: Arc<Self>, home: Arc<dyn Home>) {
+    async fn follow(self: Arc<Self>, duties: Arc<dyn KeeperDuties>) {
         let Ok(mut watch) = self.store.watch(KEY, None) else {
             return;
         };
@@ -247,7 +246,7 @@ impl KeeperElection {
         loop {
             up.mark_unchanged();
             links.mark_unchanged();
-            let (location, recheck) = self.locate(&home, &mut vacant_since).await;
+            let (location, recheck) = self.locate(&duties, &mut vacant_since).await;
             self.set_location(location);
             tokio::select! {
                 biased;
@@ -285,8 +284,8 @@ impl KeeperElection {
                     KeeperLocation::Here => tracing::info!("this member is the keeper"),
                     KeeperLocation::There(link) => {
                         let up = self.up.borrow();
-                        let home = up.iter().find(|(_, run)| **run == link.peer);
-                        let member = home.map(|(member, _)| member.to_string());
+                        let duties = up.iter().find(|(_, run)| **run == link.peer);
+                        let member = duties.map(|(member, _)| member.to_string());
                         tracing::info!(member, "another member is the keeper");
                     }
                 }
@@ -301,7 +300,7 @@ impl KeeperElection {
     /// `vacant_since` is the time since which there has been no keeper.
     async fn locate(
         &self,
-        home: &Arc<dyn Home>,
+        duties: &Arc<dyn KeeperDuties>,
         vacant_since: &mut Option<Instant>,
     ) -> (KeeperLocation, Duration) {
         let (Some((record, revision)), Some(up)) = (self.record(), self.live()) else {
@@ -314,12 +313,12 @@ impl KeeperElection {
         if keeper == Some(self.own_run) {
             *vacant_since = None;
             if !leaving && !self.is_keeper.swap(true, Ordering::SeqCst) {
-                home.clone().begin().await;
+                duties.clone().begin().await;
             }
             return (KeeperLocation::Here, STORE_TIMEOUT);
         }
         if self.is_keeper.load(Ordering::SeqCst) && !leaving {
-            home.end("other members declared it dead and elected a new keeper");
+            duties.end("other members declared it dead and elected a new keeper");
         }
         // A keeper that still has its lease is replaced only once it has certainly exited or lost the database.
         let member = up.iter().find(|(_, run)| Some(**run) == keeper);
@@ -348,7 +347,7 @@ impl KeeperElection {
         }
         let since = *vacant_since.get_or_insert_with(Instant::now);
         let others = up.into_iter().filter(|(_, run)| Some(*run) != keeper);
-        let others = others.map(|(member, run)| (home.version(member), run));
+        let others = others.map(|(member, run)| (duties.version(member), run));
         // Each run that comes earlier in the order gets one turn first.
         let delay = TURN * order::before(self.own_run, &others.collect::<Vec<_>>());
         let delay = delay.saturating_sub(since.elapsed());

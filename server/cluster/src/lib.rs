@@ -38,7 +38,7 @@ mod store;
 mod wire;
 mod wire_frame;
 
-pub use keeper::{Home, KeeperElection, Version};
+pub use keeper::{KeeperDuties, KeeperElection, Version};
 pub use keeper_record::KeeperLocation;
 pub use lease::LeaseCheck;
 pub use link::Link;

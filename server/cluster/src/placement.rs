@@ -1,4 +1,4 @@
-//! Computes which cluster member serves each slot. A slot has a current home, a desired home, and a successor (heir) for a
+//! Computes which cluster member serves each slot. A slot has a current home, a desired home, and a successor for a
 //! failover.
 //!
 //! The *slot table* has an entry for each slot: either a run, or the special value `KEEPERS`, which stands for whichever run is
@@ -102,7 +102,7 @@ impl ClusterSnapshot {
         View {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
-            heirs: Slot::all()
+            successors: Slot::all()
                 .map(|slot| candidates.successor(slot, next_keeper))
                 .collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
@@ -249,7 +249,7 @@ mod tests {
         assert!(
             of_third
                 .into_iter()
-                .all(|slot| view.heir(slot) == two.home(slot))
+                .all(|slot| view.successor(slot) == two.home(slot))
         );
     }
 

@@ -5,7 +5,7 @@
 //! `docs/internals/failover.md` lists the steps of a move and of a failover.
 //!
 //! The table entry `KEEPERS` means "whichever run is the keeper". Slots are *spread* over all members unless one has
-//! `cluster.spread` off; then they all go to the keeper. `View::heirs` has each slot's successor.
+//! `cluster.spread` off; then they all go to the keeper. `View::successors` has each slot's successor.
 
 mod serving;
 mod state;
@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 pub use self::serving::Serving;
 use self::state::{BatchOutcome, HandoverState, HomeHealth, LocalState};
-use crate::keeper::{Home, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
+use crate::keeper::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
 use crate::keeper_record::{KeeperLocation, State};
 use crate::placement::{ClusterSnapshot, LiveRun};
 use crate::slot_table::{KEEPERS, KEY, Table};
@@ -74,11 +74,11 @@ impl Rebalancer {
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
             failed_since: Mutex::default(),
-            successors: Mutex::new(View::default().heirs),
+            successors: Mutex::new(View::default().successors),
             wake_follow: Notify::new(),
             wake_balance: Notify::new(),
         });
-        let home: Arc<dyn Home> = serving;
+        let home: Arc<dyn KeeperDuties> = serving;
         spawn_essential(&home, rebalancer.clone().follow());
         spawn_essential(&home, rebalancer.clone().take_over_failed());
         spawn_essential(&home, rebalancer.clone().balance());
@@ -255,7 +255,9 @@ impl Rebalancer {
         let links = self.election.links();
         let linked: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
         let mut recorded = self.successors.lock();
-        for ((recorded, home), successor) in recorded.iter_mut().zip(&view.homes).zip(&view.heirs) {
+        for ((recorded, home), successor) in
+            recorded.iter_mut().zip(&view.homes).zip(&view.successors)
+        {
             if *home == self.run || linked.contains(home) {
                 *recorded = *successor;
             }

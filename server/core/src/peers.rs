@@ -58,7 +58,7 @@ use receiving::{QueuedRequest, Reading, Rejections};
 use reply::Reply;
 pub use reply::{ReplyKind, Verdict};
 use slot_queues::{GateOutput, Gates, Waiter, Waiting};
-pub use successors::{Heir, MirrorUrgency};
+pub use successors::{MirrorUrgency, Successor};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -504,7 +504,8 @@ impl Peers {
         (at.elapsed() < slot_queues::ANSWER_TIMEOUT).then_some(since)
     }
 
-    /// Waits until the other runs differ from `before`, because a member has started or stopped. On a single server, that is never.
+    /// Waits until the other runs differ from `before`, because a member has started or stopped. On a single server, that is
+    /// never.
     pub async fn runs_change(&self, before: &[Run]) {
         if let Some(mut views) = self.views() {
             while self.other_runs() == before && views.changed().await.is_ok() {}

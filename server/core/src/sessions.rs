@@ -64,9 +64,9 @@ impl Entry {
             .find(|handle| handle.full.resource() == Some(resource))
     }
 
-    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only available
-    /// sessions with a non-negative priority qualify.
-    pub fn heir(&self) -> Option<Arc<SessionHandle>> {
+    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only
+    /// available sessions with a non-negative priority qualify.
+    pub fn next_reader(&self) -> Option<Arc<SessionHandle>> {
         let recipients = self.sessions.iter().filter(|other| other.takes_messages());
         recipients
             .max_by_key(|other| (other.has_stream(), other.priority()))
@@ -77,9 +77,12 @@ impl Entry {
     /// session. Messages that were sent only to disconnected sessions, whose clients may never return, count as unsent if the
     /// reader is connected.
     pub fn reader(&self) -> Option<Arc<SessionHandle>> {
-        let heir = self.heir()?;
-        let counts_as_sent = |holder| !heir.has_stream() || is_connected(&self.sessions, holder);
-        self.ledger.has_unserved(counts_as_sent).then_some(heir)
+        let successor = self.next_reader()?;
+        let counts_as_sent =
+            |holder| !successor.has_stream() || is_connected(&self.sessions, holder);
+        self.ledger
+            .has_unserved(counts_as_sent)
+            .then_some(successor)
     }
 
     /// Makes [`Entry::reader`] read the owed messages. This happens under the account's lock, so later messages follow them.

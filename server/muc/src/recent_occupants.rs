@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use eider_base::metrics::Metrics;
 use eider_base::slots::Run;
-use eider_core::peers::{Heir, messages};
+use eider_core::peers::{Successor, messages};
 use eider_storage::RoomOccupant;
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::stanza::Kind;
@@ -89,13 +89,14 @@ impl Task {
     pub(crate) fn inform_successor(&self, frame: &Frame) {
         let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.with_jid);
         // `joined_step` numbers the broadcast that first announced the occupant. It is still 0 in the presence of a join, unlike
-        // in later updates. The successor (`heir`) is told even if it is `Slow`, because nothing waits for its answer.
+        // in later updates. The successor is told even if it is `Slow`, because nothing waits for its answer.
         let is_arrival = stanza.kind() == Kind::Presence && frame.joined_step == 0;
         if (is_arrival || is_unavailable_presence(stanza))
-            && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
+            && let Successor::Prompt(successor) | Successor::Slow(successor) =
+                peers.successor(peers.slot(self.jid.as_str()))
             && let Some(address) = stanza.from().cloned()
         {
-            peers.notify_run(heir, &messages::OccupantChanged { address });
+            peers.notify_run(successor, &messages::OccupantChanged { address });
         }
     }
 

@@ -16,7 +16,7 @@ use eider_core::messages::retraction::Retraction;
 use eider_core::messages::writer::{SERVICE_WEIGHT, Writer};
 use eider_core::peers::{Peers, SlotGuard, Verdict, messages};
 use eider_core::roster::Rosters;
-use eider_core::sessions::resends::federation::doubt_of;
+use eider_core::sessions::resends::federation::resend_mark_of;
 use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -67,9 +67,9 @@ impl Post {
         let destination = Destination::of(&config, to);
         // A possible duplicate is sent as a peer message even if its recipient is here, because only that path detects
         // duplicates.
-        let doubt = doubt_of(None, repeated, stanza);
+        let resend_mark = resend_mark_of(None, repeated, stanza);
         // `Ok` if this member handles the message itself, and `Err` with the slot whose home gets it as a peer message.
-        let local = match doubt {
+        let local = match resend_mark {
             Some(_) if matches!(destination, Destination::Account(_)) => {
                 Err(self.slot(to, destination))
             }
@@ -95,7 +95,7 @@ impl Post {
                     weight: SERVICE_WEIGHT,
                     // This message need not wait at the recipient's home for the commits of earlier ones.
                     is_behind: false,
-                    doubt,
+                    resend_mark,
                 };
                 match self.peers.ask(slot, &peer_message).get().await {
                     Some(Verdict::Accepted) => return Ok(()),

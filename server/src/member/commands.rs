@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_admin::commands::ClusterCommands;
+use eider_admin::commands::StatusFrom;
 use eider_admin::operations::cluster::ClusterShow;
 use eider_admin::operations::{Operation, Request};
 use eider_admin::protocol::{
@@ -284,12 +285,12 @@ impl ClusterCommands for MemberCommands {
         self.recovery_problem.lock().clone()
     }
 
-    fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
+    fn status(&self, from: StatusFrom) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
         Box::pin(async move {
             let status = self.store.status().map_err(failure)?;
             let mut view = self.local_status(&status);
             // Only the leader knows its next membership change (`next`), and how many log entries each member lacks (`behind`).
-            if !seen_here
+            if from == StatusFrom::Leader
                 && let Some(link) = self.leader(&status)
                 && let Some(leader) = ask(&link, SHOW_LOCAL_VIEW).await
             {

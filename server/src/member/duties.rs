@@ -104,7 +104,7 @@ impl Member {
         match self.main_runtime.spawn(work).await {
             Ok(done) => done,
             Err(error) if error.is_panic() => {
-                eider_cluster::Home::end(self, "a task that manages its slots panicked")
+                eider_cluster::KeeperDuties::end(self, "a task that manages its slots panicked")
             }
             // The runtime is shutting down.
             Err(_) => std::future::pending().await,
@@ -128,7 +128,7 @@ impl Member {
     /// Pauses after a database error, or exits if the error says that this run is fenced. `None` if the server is told to stop.
     async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
         if *error == eider_storage::Error::Fenced {
-            eider_cluster::Home::end(self, "the other members have declared it dead");
+            eider_cluster::KeeperDuties::end(self, "the other members have declared it dead");
         }
         tracing::error!("cannot start serving yet, will retry: {error}");
         let stop = self.setup.lifecycle.soft_stop();
@@ -276,7 +276,7 @@ impl Member {
 
 /// The keeper election's callbacks. `begin` makes this member the keeper, `end` exits, and `opened` accepts a wire. Despite its
 /// name, this trait is not about the home of a slot.
-impl eider_cluster::Home for Member {
+impl eider_cluster::KeeperDuties for Member {
     fn version(&self, member: MemberId) -> Version {
         let details = record::of(&self.store, member).unwrap_or_default();
         Version::parse(&details.version)

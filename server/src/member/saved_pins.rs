@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_admin::commands::ClusterCommands as _;
+use eider_admin::commands::StatusFrom;
 use eider_admin::protocol::{ClusterStatus, Failure};
 use eider_tls::Seal;
 use serde::{Deserialize, Serialize};
@@ -76,7 +77,12 @@ async fn restore_and_save(member: &Member, seal: &Seal) -> Result<(), Failure> {
     let mut waited = Duration::ZERO;
     loop {
         sleep(POLL_INTERVAL).await;
-        let mut current = SavedPins::of(member.cluster_commands.status(true).await?);
+        let mut current = SavedPins::of(
+            member
+                .cluster_commands
+                .status(StatusFrom::ThisMember)
+                .await?,
+        );
         if let Some(lost) = saved
             .as_ref()
             .filter(|saved| saved.cluster != current.cluster)
@@ -86,7 +92,12 @@ async fn restore_and_save(member: &Member, seal: &Seal) -> Result<(), Failure> {
                 continue;
             }
             restore(member, &lost.members).await?;
-            current = SavedPins::of(member.cluster_commands.status(true).await?);
+            current = SavedPins::of(
+                member
+                    .cluster_commands
+                    .status(StatusFrom::ThisMember)
+                    .await?,
+            );
         }
         let current = Some(current).filter(|pins| !pins.members.is_empty());
         match &current {
@@ -103,7 +114,11 @@ async fn restore_and_save(member: &Member, seal: &Seal) -> Result<(), Failure> {
 
 /// Pins the names of each old member to the member at its address. If there is none, the members at other addresses take turns.
 async fn restore(member: &Member, lost: &[MemberPins]) -> Result<(), Failure> {
-    let mut running = member.cluster_commands.status(true).await?.members;
+    let mut running = member
+        .cluster_commands
+        .status(StatusFrom::ThisMember)
+        .await?
+        .members;
     running.retain(|new| new.up);
     running.sort_by_key(|new| lost.iter().any(|old| old.address == new.address));
     let mut substitutes = running.iter().cycle();

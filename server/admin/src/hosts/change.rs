@@ -26,6 +26,7 @@ use super::{
     HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, together, unknown,
 };
 use crate::check;
+use crate::commands::StatusFrom;
 use crate::operations::{Context, FrontEnd, Limit};
 use crate::protocol::{Failure, FailureKind};
 
@@ -420,8 +421,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
             .iter()
             .filter_map(|(run, _)| cluster.member_of(*run));
         result.members.extend(confirmed);
-        // `true` asks for this member's own view, without a query to the Raft leader.
-        if let Ok(status) = cluster.status(true).await {
+        if let Ok(status) = cluster.status(StatusFrom::ThisMember).await {
             result
                 .members
                 .extend(loaded.is_ok().then_some(status.member));

@@ -7,6 +7,7 @@ use eider_core::peers::messages;
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
+use crate::commands::StatusFrom;
 use crate::commands::{ClusterCommands, not_a_member, running};
 use crate::protocol::{ClusterStatus, Failure, HostTraffic, NameHome, Talker};
 
@@ -82,7 +83,12 @@ impl Operation for ClusterShow {
         .ad_hoc();
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        cluster(context)?.status(self.seen_here).await
+        let from = if self.seen_here {
+            StatusFrom::ThisMember
+        } else {
+            StatusFrom::Leader
+        };
+        cluster(context)?.status(from).await
     }
 }
 

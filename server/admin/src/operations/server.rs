@@ -15,6 +15,7 @@ use super::archive_databases::{databases, unknown};
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::calls;
 use crate::calls::CallsInfo;
+use crate::commands::StatusFrom;
 use crate::commands::new_file;
 use crate::protocol::{
     DatabaseInfo, Failure, FailureKind, Levels, Reloaded, Reply, Status, Tables, WrongPasswords,
@@ -105,7 +106,7 @@ impl Operation for ServerStatus {
         let live = context.member(self.member.as_deref())?;
         // Only this member's id is needed, so `true` asks for its own view, without a query to the Raft leader.
         let seen = match &live.cluster {
-            Some(cluster) => cluster.status(true).await.ok(),
+            Some(cluster) => cluster.status(StatusFrom::ThisMember).await.ok(),
             None => None,
         };
         let config = &context.config;

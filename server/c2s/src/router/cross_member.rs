@@ -7,8 +7,8 @@
 //!
 //! A message of the first kind is stored in two steps: first the *recipient's side* at the recipient's home, and then the
 //! *sender's side* (the sender's archive row and carbons) at the sender's. A failure can come between the two, and the client
-//! then resends a message that only the recipient has. The sender's home therefore attaches a `Doubt` to a message that may be a
-//! resend, and the recipient's home compares it with the messages that it has stored.
+//! then resends a message that only the recipient has. The sender's home therefore attaches a `PossibleResend` to a message that
+//! may be a resend, and the recipient's home compares it with the messages that it has stored.
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ use eider_core::destination::Destination;
 use eider_core::messages::cross_member::{own_side, sender_copy, store_sender_side};
 use eider_core::messages::message::{Message, RemoteDelivery};
 use eider_core::messages::pipeline::{Next, Sides};
-use eider_core::peers::messages::{Doubt, SenderCopy};
+use eider_core::peers::messages::{PossibleResend, SenderCopy};
 use eider_core::peers::{Receipt, Verdict, messages};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resends::arrival_key;
-use eider_core::sessions::resends::federation::DuplicateCheck;
+use eider_core::sessions::resends::federation::Seen;
 use eider_core::sessions::resumable::{Lineage, Resumable};
 use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
@@ -37,26 +37,26 @@ const RESEND_WINDOW_SECONDS: u64 = 7_200;
 /// The tolerated difference between the clocks of two members.
 const SKEW_SECONDS: u64 = 60;
 
-/// The sessions that the sender's client failed to resume. A doubt lists each as the digest of its JID and its start time.
-fn lineage(doubt: &Doubt) -> Lineage {
+/// The sessions that the sender's client failed to resume. A resend mark lists each as the digest of its JID and its start time.
+fn lineage(resend_mark: &PossibleResend) -> Lineage {
     let session = |&(jid, since): &(u64, i64)| Resumable {
         jid,
         since: Timestamp(since),
     };
-    doubt.failed.iter().map(session).collect()
+    resend_mark.failed.iter().map(session).collect()
 }
 
 impl Router {
-    /// Returns a `Doubt` if the client may have sent this message before. The recipient's home must check for a duplicate itself:
-    /// the recipient's side is committed first, so it can exist although the sender's archive has nothing.
+    /// Returns a `PossibleResend` if the client may have sent this message before. The recipient's home must check for a
+    /// duplicate itself: the recipient's side is committed first, so it can exist although the sender's archive has nothing.
     ///
     /// `since` is the earliest time at which the original can have been sent. That is the start of the oldest session that the
     /// client failed to resume, or, if none is known, the start of the resend window.
-    fn doubt(&self, from: &SessionHandle, sender_side: &Message) -> Option<Doubt> {
+    fn resend_mark(&self, from: &SessionHandle, sender_side: &Message) -> Option<PossibleResend> {
         let failed = self.resend_suspects(from, sender_side)?;
         let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
         let since = failed.iter().map(|session| session.since).min();
-        Some(Doubt {
+        Some(PossibleResend {
             by: from.key,
             since: since.unwrap_or(began).minus_seconds(SKEW_SECONDS).0,
             failed: failed.iter().map(|s| (s.jid, s.since.0)).collect(),
@@ -115,7 +115,7 @@ impl Router {
             stanza: sender_side.stanza.clone(),
             weight: from.weight(),
             is_behind: turn == Turn::AfterCommits,
-            doubt: self.doubt(from, &sender_side),
+            resend_mark: self.resend_mark(from, &sender_side),
         };
         let (done, handled) = oneshot::channel();
         // `done` takes the archive position of the sender's row. `Ok(0)` means that the message is handled and has none.
@@ -147,17 +147,17 @@ impl Router {
         weight: u32,
         is_behind: bool,
         run: Run,
-        doubt: Option<Doubt>,
+        resend_mark: Option<PossibleResend>,
         receipt: Receipt<Verdict>,
     ) {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
         // The duplicate detection for messages from remote servers also serves those from other members.
-        let doubts = &self.resends.federation;
-        // `tell` records whether this sender's message came with a doubt. Even without one, it may be a duplicate: a failed
+        let resend_marks = &self.resends.federation;
+        // `tell` records whether this sender's message came with a resend mark. Even without one, it may be a duplicate: a failed
         // member's last messages can arrive after its successor has sent them again.
-        let may_be_duplicate = doubts.tell(from, run, doubt.as_ref());
+        let may_be_duplicate = resend_marks.tell(from, run, resend_mark.as_ref());
         let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
             Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
@@ -169,21 +169,21 @@ impl Router {
             // The check compares the message with cached fingerprints of this sender's earlier messages. It yields `Again` for a
             // duplicate, and `Unknown` if they are not cached. `true` tells it that the message will be stored if it is new.
             let run_check =
-                || doubts.with_duplicate_check(&message.stanza, owner, true, |check| check);
+                || resend_marks.with_duplicate_check(&message.stanza, owner, true, |check| check);
             let (mut check, max_in_flight) = (
                 run_check(),
                 self.config.borrow().limits.stanzas_in_progress_max(),
             );
             // Fill the cache from the database. The original may still be queued in the writer, so `settled` is awaited before
             // `read` runs. If only messages in transit between two members can be duplicates, about `max_in_flight` are read.
-            while check == DuplicateCheck::Unknown {
-                let read = Box::pin(doubts.load(from, to, owner, max_in_flight));
+            while check == Seen::Unknown {
+                let read = Box::pin(resend_marks.load(from, to, owner, max_in_flight));
                 if !self.writer.settled().await || read.await.is_err() {
                     return;
                 }
                 check = run_check();
             }
-            if check == DuplicateCheck::Again {
+            if check == Seen::Again {
                 self.metrics.resends_recognised.inc();
                 return receipt.answer(Verdict::Accepted);
             }
@@ -209,15 +209,15 @@ impl Router {
         sender_side: &Message,
     ) -> Step {
         let is_groupchat = sender_side.stanza.message_type() == MessageType::Groupchat;
-        let doubt = is_groupchat
-            .then(|| self.doubt(from, sender_side))
+        let resend_mark = is_groupchat
+            .then(|| self.resend_mark(from, sender_side))
             .flatten();
         let who = self.sessions.describe(from);
         let request = messages::RoomMessage {
             who,
             stanza: sender_side.stanza.clone(),
             kept: sender_copy(sender_side),
-            doubt,
+            resend_mark,
         };
         let (done, handled) = oneshot::channel();
         self.sessions.peers.send(slot, &request, move |reply| {
@@ -235,11 +235,13 @@ impl Router {
         from: &Arc<SessionHandle>,
         stanza: Stanza,
         kept: SenderCopy,
-        doubt: Option<Doubt>,
+        resend_mark: Option<PossibleResend>,
         receipt: Receipt,
     ) {
         let is_groupchat = stanza.message_type() == MessageType::Groupchat;
-        let failed = doubt.filter(|_| is_groupchat).map(|doubt| lineage(&doubt));
+        let failed = resend_mark
+            .filter(|_| is_groupchat)
+            .map(|resend_mark| lineage(&resend_mark));
         // `own_side` rebuilds the sender's side of the message. `failed` lets the room recognise a resend.
         let mut next = own_side(stanza, kept);
         while let Some(message) = next.take() {

@@ -3,9 +3,9 @@
 //! The comparison itself is in `core/src/sessions/resends.rs`. Where the original is looked for depends on the sender and the
 //! recipient.
 //!
-//! `check_duplicate` compares a local client's message with those that its account has sent. Its state is the session's `Watch`,
-//! in `from.resends`: `No` if no resends are expected, `Suspect` if they are possible, and `Window` once the account's recent
-//! messages are loaded. After some minutes, `forget_if_over` resets it to `No`.
+//! `check_duplicate` compares a local client's message with those that its account has sent. Its state is the session's
+//! `DuplicateCheck`, in `from.resends`: `No` if no resends are expected, `Suspect` if they are possible, and `Window` once the
+//! account's recent messages are loaded. After some minutes, `forget_if_over` resets it to `No`.
 //!
 //! `commit_once` is for senders without an account here, such as remote users. It compares with the messages that the recipient
 //! has received. `resend_suspects` is for originals that only a room or another cluster member can find. `refuse_unless_stored`
@@ -21,8 +21,8 @@ use eider_base::errors::unconfirmed;
 use eider_core::messages::message::Message;
 use eider_core::messages::writer::Writer;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::resends::federation::DuplicateCheck;
-use eider_core::sessions::resends::{Resends, Suspicion, Watch};
+use eider_core::sessions::resends::federation::Seen;
+use eider_core::sessions::resends::{DuplicateCheck, Resends, Suspicion};
 use eider_core::sessions::resumable::Lineage;
 use eider_storage::AccountId;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -45,12 +45,12 @@ impl Router {
         let mut watch = from.resends.lock();
         watch.forget_if_over(Instant::now());
         match &mut *watch {
-            Watch::Suspect(suspicion) if suspicion.concerns(&message.stanza) => {
+            DuplicateCheck::NotLoaded(suspicion) if suspicion.concerns(&message.stanza) => {
                 let suspicion = suspicion.as_ref().clone();
                 drop(watch);
                 Some(self.load_resends(from, stanza, suspicion))
             }
-            Watch::Window(window) => {
+            DuplicateCheck::Loaded(window) => {
                 let is_duplicate = window.recognises(&message.stanza);
                 is_duplicate.then(|| {
                     self.metrics.resends_recognised.inc();
@@ -59,7 +59,7 @@ impl Router {
             }
             // No resends are expected, or this message has no id that can be compared. A suspicion stays, because the next
             // message may have one.
-            Watch::No | Watch::Suspect(_) => None,
+            DuplicateCheck::Off | DuplicateCheck::NotLoaded(_) => None,
         }
     }
 
@@ -95,8 +95,8 @@ impl Router {
         let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_offline_limit);
         // This runs under the check's lock, so that two streams cannot both submit the same message.
         let on_checked = |seen| match seen {
-            DuplicateCheck::New => self.submit(from, message),
-            DuplicateCheck::Again => {
+            Seen::New => self.submit(from, message),
+            Seen::Again => {
                 self.metrics.resends_recognised.inc();
                 // This is a duplicate, but the original may still be waiting for its commit. Finishing the step lets the
                 // duplicate be acknowledged to its sender, so first wait for the writer. `settled` returns false on a timeout.
@@ -106,7 +106,7 @@ impl Router {
                     StepOutcome::Done
                 }))
             }
-            DuplicateCheck::Unknown => {
+            Seen::Unknown => {
                 // The recipient's earlier messages from this sender must be loaded first.
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
                 let (sender, to) = (message.from, message.to);
@@ -174,7 +174,7 @@ impl Router {
             let suspicion = suspicion.clone();
             async move {
                 let Some(account) = session.account else {
-                    *session.resends.lock() = Watch::No;
+                    *session.resends.lock() = DuplicateCheck::Off;
                     return Ok(());
                 };
                 wait_for_commits(&writer).await?;
@@ -196,8 +196,8 @@ async fn is_stored(
     stanza: &Stanza,
 ) -> bool {
     let not_loaded = match &*from.resends.lock() {
-        Watch::Suspect(suspicion) => Some(suspicion.as_ref().clone()),
-        Watch::No | Watch::Window(_) => None,
+        DuplicateCheck::NotLoaded(suspicion) => Some(suspicion.as_ref().clone()),
+        DuplicateCheck::Off | DuplicateCheck::Loaded(_) => None,
     };
     if let Some((account, suspicion)) = from.account.zip(not_loaded)
         && writer.settled().await
@@ -206,7 +206,9 @@ async fn is_stored(
         *from.resends.lock() = window;
     }
     match (&mut *from.resends.lock(), stanza.to()) {
-        (Watch::Window(window), Some(to)) => window.recognises(&stanza.addressed(&from.full, to)),
+        (DuplicateCheck::Loaded(window), Some(to)) => {
+            window.recognises(&stanza.addressed(&from.full, to))
+        }
         _ => false,
     }
 }

@@ -11,9 +11,10 @@
 //! this state, and this file keeps it up to date.
 //!
 //! A check period has one of two origins. A member starts one itself from the events of its own streams. A home cannot see the
-//! streams of other members, so a member that forwards a message during its check period attaches a *doubt*. The doubt starts a
-//! period for that sender at the home, with a separate cache, and that period overrides the one of the home's own streams. A
-//! sender's messages can switch between the two paths, so each path clears the state of the other that it makes outdated.
+//! streams of other members, so a member that forwards a message during its check period attaches a *resend mark*. The resend
+//! mark starts a period for that sender at the home, with a separate cache, and that period overrides the one of the home's own
+//! streams. A sender's messages can switch between the two paths, so each path clears the state of the other that it makes
+//! outdated.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use eider_core::destination::Destination;
 use eider_core::messages::delivery::Recipients;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::SERVICE_WEIGHT;
-use eider_core::peers::messages::Doubt;
+use eider_core::peers::messages::PossibleResend;
 use eider_core::peers::{Encode as _, handled, messages};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::federation::{InboundRoute, InboundStreamEvent, Outbound};
@@ -158,8 +159,8 @@ impl Router {
             // member may carry the same message. The sender's *lane* is the queue in which such forwarded stanzas wait.
             Ok(_slot_guard) if may_be_stored(&stanza) => {
                 let _lane = peers.hold_inbound_lane(from).await;
-                // This message came on a local stream, whose check period must apply. An earlier doubt would override it.
-                self.resends.federation.forget_reported_doubt(from);
+                // This message came on a local stream, whose check period must apply. An earlier resend mark would override it.
+                self.resends.federation.forget_reported_resend_mark(from);
                 self.handle_locally(stanza, Turn::Admitted).await;
             }
             Ok(slot_guard) => {
@@ -167,10 +168,10 @@ impl Router {
                 self.handle_locally(stanza, Turn::Now).await;
             }
             Err(slot) => {
-                let doubt = self.resends.federation.doubt_to_report(from, to);
+                let resend_mark = self.resends.federation.resend_mark_to_report(from, to);
                 let arrived = messages::Arrived {
                     stanza: stanza.clone(),
-                    doubt,
+                    resend_mark,
                 };
                 let answer = peers.ask(slot, &arrived);
                 if arrived.route().is_lasting {
@@ -185,28 +186,37 @@ impl Router {
         }
     }
 
-    /// Handles a stanza forwarded by `run`, the process that received it. `doubt` is set if the stanza may be a duplicate. The
-    /// addressee cannot move to another member meanwhile.
-    pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
+    /// Handles a stanza forwarded by `run`, the process that received it. `resend_mark` is set if the stanza may be a duplicate.
+    /// The addressee cannot move to another member meanwhile.
+    pub async fn arrive_from_member(
+        &self,
+        stanza: Stanza,
+        run: Run,
+        resend_mark: Option<PossibleResend>,
+    ) {
         let addresses = stanza.from().zip(stanza.to());
         let Some((from, to)) = addresses.filter(|_| may_be_stored(&stanza)) else {
             return self.handle_locally(stanza, Turn::Admitted).await;
         };
-        let doubts = &self.resends.federation;
+        let resend_marks = &self.resends.federation;
         // The stanza came on one of this process's own streams and was forwarded back to it, so treat it like any stanza from a
-        // local stream. The exception is a *repeated* doubt, which says that the duplicate may have arisen within the cluster,
-        // for example in a failover. The local streams know nothing of that.
-        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
-            doubts.forget_reported_doubt(from);
+        // local stream. The exception is a *repeated* resend mark, which says that the duplicate may have arisen within the
+        // cluster, for example in a failover. The local streams know nothing of that.
+        if self.sessions.peers.is_own(run)
+            && !resend_mark
+                .as_ref()
+                .is_some_and(PossibleResend::is_repeated)
+        {
+            resend_marks.forget_reported_resend_mark(from);
             return self.handle_locally(stanza, Turn::Admitted).await;
         }
-        // A doubt starts or extends the sender's check period, and a message without one normally ends it.
-        doubts.tell(from, run, doubt.as_ref());
+        // A resend mark starts or extends the sender's check period, and a message without one normally ends it.
+        resend_marks.tell(from, run, resend_mark.as_ref());
         // A local stream may carry the same message again, and the keys cached for local streams would not include this one. Drop
         // them, so that they are read from storage, and drop them again in case they were read before this message was stored.
-        doubts.forget_stream_keys(from, to);
+        resend_marks.forget_stream_keys(from, to);
         self.handle_locally(stanza.clone(), Turn::Admitted).await;
-        doubts.forget_stream_keys(from, to);
+        resend_marks.forget_stream_keys(from, to);
     }
 
     /// Passes a reply to the local task that waits for it. Returns false if there is none.

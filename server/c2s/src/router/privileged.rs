@@ -15,7 +15,7 @@ use eider_core::gateway_permissions::{log_refusal, permits};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::federation::{Outbound, OutboundRoute};
 use eider_core::sessions::mailbox::Refused;
-use eider_core::sessions::resends::Watch;
+use eider_core::sessions::resends::DuplicateCheck;
 use eider_core::spec::Component;
 use eider_services::acting::Actor;
 use eider_storage::Timestamp;
@@ -336,7 +336,7 @@ impl Actor for Router {
             let captured = Arc::<CapturedReply>::default();
             let acting = self.acting_handle(sender, &captured).await?;
             if let Some(since) = repeated {
-                *acting.resends.lock() = Watch::for_repeated_request(sender, since);
+                *acting.resends.lock() = DuplicateCheck::for_repeated_request(sender, since);
             }
             let answered = if stanza.kind() == Kind::Iq {
                 let expected = self.pending_requests.expect(sender);

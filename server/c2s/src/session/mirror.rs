@@ -4,9 +4,9 @@
 //! its own. The session therefore updates the mirror before it writes to its client. Before each write, `send_mirror_update`
 //! sends the changes. If it returns true, the session pauses in `poll_mirror` until the successor confirms them, and then writes.
 //!
-//! The session waits only for a successor that has been answering promptly (`Heir::Prompt`). A `Slow` one gets the updates, but
-//! is not waited for, and an `Unreached` one gets nothing. The mirror can then fall behind the client, and `has_passed_mirror`
-//! detects that after a failover.
+//! The session waits only for a successor that has been answering promptly (`Successor::Prompt`). A `Slow` one gets the updates,
+//! but is not waited for, and an `Unreached` one gets nothing. The mirror can then fall behind the client, and
+//! `has_passed_mirror` detects that after a failover.
 //!
 //! An update usually carries only the counters and the newly sent stanzas. The rarely changing *state* (presence, flags and
 //! joined rooms) is added when the version of the session's handle has changed. A *whole* update replaces the entire mirror.
@@ -15,7 +15,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use eider_core::peers::messages::{MirrorState, MirrorUpdate, PaidPositions, SentStanza};
-use eider_core::peers::{Heir, MirrorUrgency, messages};
+use eider_core::peers::{MirrorUrgency, Successor, messages};
 use eider_core::sessions::mailbox::{Gap, Missed};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
@@ -138,7 +138,7 @@ impl Session {
         let progress = &mut mirrored.progress;
         let peers = &self.parts.sessions.peers;
 
-        let successor = peers.heir(progress.slot());
+        let successor = peers.successor(progress.slot());
         let current = Counters {
             version: self.handle.version(),
             sent: sm.sent,
@@ -157,7 +157,7 @@ impl Session {
             peers.notify_run(previous, &messages::Unmirror { key });
         }
         let run = progress.run();
-        if successor == Heir::Unreached {
+        if successor == Successor::Unreached {
             self.wake_at(Instant::now() + RETRY_INTERVAL);
         }
 

@@ -1,7 +1,7 @@
 //! Tracks what a session's mirror has been sent, and decides what it needs next.
 
 use eider_base::slots::{NOBODY, Run, Slot};
-use eider_core::peers::Heir;
+use eider_core::peers::Successor;
 
 /// The values whose changes a mirror follows. The counts wrap around.
 #[derive(Clone, Copy, Default)]
@@ -57,7 +57,7 @@ impl MirrorProgress {
     pub fn next_step(
         &self,
         current: Counters,
-        successor: Heir,
+        successor: Successor,
         has_output: bool,
         max_lag: usize,
     ) -> MirrorStep {
@@ -75,7 +75,7 @@ impl MirrorProgress {
             || lag >= max_lag;
 
         // A slow successor must not delay the client. It catches up, unless this home fails first.
-        let must_wait = has_output && successor == Heir::Prompt(run);
+        let must_wait = has_output && successor == Successor::Prompt(run);
         // The output may contain an `<a/>`, after which the client forgets the stanzas that it
         // covers. An earlier update that was not waited for must also be confirmed now.
         let is_needed_for_write = (has_output && lag > 0) || (must_wait && !self.is_confirmed);
@@ -93,7 +93,7 @@ impl MirrorProgress {
     }
 
     /// Returns the previous run if the successor has changed. That run must drop its mirror.
-    pub fn move_to(&mut self, successor: Heir) -> Option<Run> {
+    pub fn move_to(&mut self, successor: Successor) -> Option<Run> {
         let previous = std::mem::replace(&mut self.run, reachable_run(successor));
         (previous != self.run).then_some(previous)
     }
@@ -111,10 +111,10 @@ impl MirrorProgress {
     }
 }
 
-fn reachable_run(successor: Heir) -> Run {
+fn reachable_run(successor: Successor) -> Run {
     match successor {
-        Heir::Prompt(run) | Heir::Slow(run) => run,
-        Heir::Nobody | Heir::Unreached => NOBODY,
+        Successor::Prompt(run) | Successor::Slow(run) => run,
+        Successor::Nobody | Successor::Unreached => NOBODY,
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
     use super::MirrorStep::{AcknowledgementOnly, Nothing, Update};
     use super::*;
 
-    const PROMPT: Heir = Heir::Prompt(1);
+    const PROMPT: Successor = Successor::Prompt(1);
     const MAX_LAG: usize = 4;
     const SEND: MirrorStep = Update {
         is_whole: false,
@@ -157,11 +157,11 @@ mod tests {
         let sent = changed(|c| c.sent = 1);
         let cases = [
             (same, PROMPT, [Nothing, Nothing]),
-            (same, Heir::Prompt(2), [whole(false), whole(true)]),
+            (same, Successor::Prompt(2), [whole(false), whole(true)]),
             (sent, PROMPT, [SEND, WAIT]),
-            (sent, Heir::Slow(1), [SEND, SEND]),
-            (sent, Heir::Unreached, [Nothing, Nothing]),
-            (sent, Heir::Nobody, [Nothing, Nothing]),
+            (sent, Successor::Slow(1), [SEND, SEND]),
+            (sent, Successor::Unreached, [Nothing, Nothing]),
+            (sent, Successor::Nobody, [Nothing, Nothing]),
             (changed(|c| c.version = 1), PROMPT, [SEND, WAIT]),
             (changed(|c| c.is_inactive = true), PROMPT, [SEND, WAIT]),
             (changed(|c| c.handled = 3), PROMPT, [Nothing, WAIT]),

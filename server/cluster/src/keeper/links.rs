@@ -9,8 +9,8 @@
 //! are connected now. `unlinked` has the live runs without a connected link, and the time since which they have had none.
 //! `ever_linked` has the live runs that have had a link, because only the loss of a link is evidence that a run has failed.
 //!
-//! `Home` is the set of callbacks into this member's own server. It accepts the wires that other runs open, and provides the
-//! runtime that serves clients. Carriers run on that runtime, so that passing data to a session wakes no other thread.
+//! `KeeperDuties` is the set of callbacks into this member's own server. It accepts the wires that other runs open, and provides
+//! the runtime that serves clients. Carriers run on that runtime, so that passing data to a session wakes no other thread.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Home, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
+use super::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
 use crate::link::{Carrier, Link};
 
 /// The name of the Raft store's channel that carries links.
@@ -52,7 +52,7 @@ impl KeeperElection {
     }
 
     /// Follows the membership, and starts a task that keeps a link to each other run.
-    pub(super) async fn follow_membership(self: Arc<Self>, home: Arc<dyn Home>) {
+    pub(super) async fn follow_membership(self: Arc<Self>, duties: Arc<dyn KeeperDuties>) {
         let mut peers = self.store.peers();
         while let Some(peer) = peers.next().await {
             match peer {
@@ -65,8 +65,10 @@ impl KeeperElection {
                     self.up.send_modify(|up| {
                         up.insert(member, incarnation);
                     });
-                    let linked = self.clone().keep_linked(member, incarnation, home.clone());
-                    spawn_essential(&home, linked);
+                    let linked = self
+                        .clone()
+                        .keep_linked(member, incarnation, duties.clone());
+                    spawn_essential(&duties, linked);
                 }
                 Peer::Gone {
                     member,
@@ -101,14 +103,19 @@ impl KeeperElection {
     }
 
     /// Keeps a link to `run` until that run is gone, and then forgets everything about the run.
-    async fn keep_linked(self: Arc<Self>, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
+    async fn keep_linked(
+        self: Arc<Self>,
+        member: MemberId,
+        run: Incarnation,
+        duties: Arc<dyn KeeperDuties>,
+    ) {
         let is_gone = |up: &BTreeMap<MemberId, Incarnation>| up.get(&member) != Some(&run);
         let mut up = self.up.subscribe();
         let gone = async { drop(up.wait_for(is_gone).await) };
         tokio::select! {
             biased;
             () = gone => {}
-            () = self.carry(member, run, home) => {}
+            () = self.carry(member, run, duties) => {}
         }
         self.unlink(member, run);
         self.ever_linked.lock().remove(&run);
@@ -118,9 +125,9 @@ impl KeeperElection {
     }
 
     /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.
-    async fn carry(&self, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
-        let runtime = home.runtime();
-        let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
+    async fn carry(&self, member: MemberId, run: Incarnation, duties: Arc<dyn KeeperDuties>) {
+        let runtime = duties.runtime();
+        let opened = Arc::new(move |purpose, end| duties.clone().opened(purpose, end));
         let mut previous: Option<Carrier> = None;
         // A new link gets the current `number`, and a resumed link keeps its old one. In the handshake, the two ends compare
         // their numbers to find out whether both have kept the same link. If not, the handshake returns the carrier of a new

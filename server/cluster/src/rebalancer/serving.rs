@@ -8,11 +8,11 @@ use eider_base::slots::{Run, Slots, View};
 use futures_util::future::BoxFuture;
 use raft_store::ids::MemberId;
 
-use crate::keeper::Home;
+use crate::keeper::KeeperDuties;
 use crate::placement::SlotReadiness;
 
 /// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
-pub trait Serving: Home {
+pub trait Serving: KeeperDuties {
     /// Whether a member can take slots, according to the record that it has published.
     fn slot_readiness(&self, member: MemberId) -> SlotReadiness;
 

@@ -1,7 +1,7 @@
 //! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
 //! as in `src/member.rs`.
 //!
-//! The election and the rebalancer control their member through three traits, which `Process` implements. With `Home`, the
+//! The election and the rebalancer control their member through three traits, which `Process` implements. With `KeeperDuties`, the
 //! election makes the member the keeper, or ends its process. With `Serving`, the rebalancer moves slots to and from it. With
 //! `Runs`, a member asks the database about other runs, and fences them.
 //!
@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::database::MemberIndex;
 use super::world::World;
-use crate::keeper::{Home, KeeperElection, Runs};
+use crate::keeper::{KeeperDuties, KeeperElection, Runs};
 use crate::{KeeperLocation, Rebalancer, Serving, SlotReadiness, Version, WireEnd};
 
 /// Connections that a process keeps to the database.
@@ -163,7 +163,7 @@ impl Process {
 
     /// The successor of each slot in its view.
     pub fn successors(&self) -> Vec<u64> {
-        self.view.lock().heirs.clone()
+        self.view.lock().successors.clone()
     }
 
     /// Publishes whether this member is ready for slots. A simplified form of `src/member/record.rs`.
@@ -246,7 +246,7 @@ impl Process {
     }
 }
 
-impl Home for Process {
+impl KeeperDuties for Process {
     /// Becomes the keeper, and retries while the database is unavailable. A scenario can make this panic once.
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {

@@ -151,7 +151,7 @@ fn stanzas(lines: &mut Lines) {
         stanza: stanza(),
         weight: 300,
         is_behind: true,
-        doubt: doubt(),
+        resend_mark: resend_mark(),
     };
     lines.add(
         message,
@@ -165,14 +165,14 @@ fn stanzas(lines: &mut Lines) {
         stanza: from_domain(),
         weight: 1,
         is_behind: false,
-        doubt: None,
+        resend_mark: None,
     };
     lines.add(message, []);
     lines.acked(messages::RoomMessage {
         who: who(),
         stanza: stanza(),
         kept: kept(),
-        doubt: doubt(),
+        resend_mark: resend_mark(),
     });
     lines.acked(messages::Whispered {
         stanza: stanza(),
@@ -381,7 +381,7 @@ fn clients(lines: &mut Lines) {
 fn federation(lines: &mut Lines) {
     lines.acked(messages::Arrived {
         stanza: stanza(),
-        doubt: doubt(),
+        resend_mark: resend_mark(),
     });
     lines.acked(messages::Outward {
         stanza: stanza(),

@@ -51,14 +51,14 @@ pub struct SessionDescriptor {
 
 /// Marks a message as a possible duplicate, which the receiver must compare with the stored messages.
 ///
-/// A doubt has one of three causes: a client may be resending, a stream from a remote server may be resending, or a member has
-/// repeated a peer message after a failover.
+/// A resend mark has one of three causes: a client may be resending, a stream from a remote server may be resending, or a member
+/// has repeated a peer message after a failover.
 ///
 /// `since` is the earliest time at which the original can have been sent. `failed` lists the sessions that the sender's client
 /// could not resume, each as the digest of its JID and its start time. For a repeated peer message, it lists the sender with the
 /// time `since`. If a remote server's stream is the cause, it is empty.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Doubt {
+pub struct PossibleResend {
     /// The key of the session whose client may be resending. The values 0 and 1 mean that no session is involved: 1 stands for
     /// several streams from a remote server, and 0 for one stream or a repeated peer message.
     pub by: u64,
@@ -66,7 +66,7 @@ pub struct Doubt {
     pub failed: Vec<(u64, i64)>,
 }
 
-impl Doubt {
+impl PossibleResend {
     /// Whether another member or a client may be resending the message. False if only an s2s stream may be.
     pub fn is_repeated(&self) -> bool {
         !self.failed.is_empty()
@@ -151,11 +151,11 @@ protocol::messages! {
         weight: u32,
         /// Whether earlier messages of the sender are still waiting for their commit. This message must not overtake them.
         is_behind: bool,
-        doubt: Option<Doubt>,
+        resend_mark: Option<PossibleResend>,
     } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
 
     /// A message stanza for a room that has passed the sender's stages of the pipeline.
-    1 => RoomMessage { who: SessionDescriptor, stanza: Stanza, kept: SenderCopy, doubt: Option<Doubt> } -> (),
+    1 => RoomMessage { who: SessionDescriptor, stanza: Stanza, kept: SenderCopy, resend_mark: Option<PossibleResend> } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
 
     /// A room has passed a private message on, and its sender's account stores it.
@@ -234,7 +234,7 @@ protocol::messages! {
     17 => Kick { jid: Jid } -> Json<usize>;
 
     /// A stanza from a remote server or a component.
-    18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
+    18 => Arrived { stanza: Stanza, resend_mark: Option<PossibleResend> } -> (), route: |m| Route {
         is_from_stream: true,
         ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().without_timeout_if_presence(&m.stanza)
     };

@@ -207,7 +207,7 @@ impl Shared {
             let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
             is_new || opened.contains(slot)
         });
-        let successors = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
+        let successors = Slot::all().filter(|slot| before.successor(*slot) != now.successor(*slot));
         (
             homes.collect(),
             successors.chain(opened.iter().copied()).collect(),

@@ -14,7 +14,7 @@ use super::{Encode, Peers, SHORT_TIMEOUT, reply_channel};
 
 /// A slot's successor, which takes it over if this run fails, and how well it can be reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Heir {
+pub enum Successor {
     /// The slot has no successor.
     Nobody,
     /// Nothing can be sent to it now.
@@ -38,18 +38,18 @@ pub enum MirrorUrgency {
 
 impl Peers {
     /// The run that takes over a slot if this run fails.
-    pub fn heir(&self, slot: Slot) -> Heir {
+    pub fn successor(&self, slot: Slot) -> Successor {
         let Some(shared) = &self.0 else {
-            return Heir::Nobody;
+            return Successor::Nobody;
         };
-        let run = shared.view.borrow().heir(slot);
+        let run = shared.view.borrow().successor(slot);
         if run == shared.own || run == NOBODY {
-            return Heir::Nobody;
+            return Successor::Nobody;
         }
         match shared.channel(run).filter(|channel| !channel.is_full()) {
-            Some(channel) if channel.is_prompt() => Heir::Prompt(run),
-            Some(_) => Heir::Slow(run),
-            None => Heir::Unreached,
+            Some(channel) if channel.is_prompt() => Successor::Prompt(run),
+            Some(_) => Successor::Slow(run),
+            None => Successor::Unreached,
         }
     }
 

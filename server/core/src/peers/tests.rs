@@ -367,8 +367,15 @@ async fn concurrent_moves_wait_only_for_messages_from_the_moving_slots() {
         peers.send(*closed, &subscription(from_staying_slot), drop);
         // A `Subscription` has its sender as its author. `Arrived` is a remote server's stanza, so it has none, whatever its
         // sender.
-        let (stanza, doubt) = (from_moving_slot.clone(), None);
-        peers.send(*closed, &messages::Arrived { stanza, doubt }, drop);
+        let (stanza, resend_mark) = (from_moving_slot.clone(), None);
+        peers.send(
+            *closed,
+            &messages::Arrived {
+                stanza,
+                resend_mark,
+            },
+            drop,
+        );
         let began = Instant::now();
         assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, Slots::new());
         assert!(began.elapsed() < TIMEOUT);

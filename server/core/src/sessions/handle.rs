@@ -19,7 +19,7 @@ use crate::sessions::joined_rooms::{Seat, Seats};
 use crate::sessions::mailbox::Mailbox;
 use crate::sessions::privacy::PrivacyCell;
 use crate::sessions::push_state::PushState;
-use crate::sessions::resends::Watch;
+use crate::sessions::resends::DuplicateCheck;
 
 /// Stored in place of a priority while a resource is not available.
 const UNAVAILABLE: i16 = i16::MIN;
@@ -93,7 +93,7 @@ pub struct SessionHandle {
     /// Counts changes to the state that is saved with the session.
     version: AtomicU32,
     /// The state of duplicate detection, for a client that may resend messages.
-    pub resends: Mutex<Watch>,
+    pub resends: Mutex<DuplicateCheck>,
     /// The retraction that this session is sending, with its tombstones. The stanza waits while they are read from the database,
     /// and finds them here when it is routed again.
     pub retracting: Mutex<Option<Box<Retracting>>>,

@@ -5,8 +5,8 @@
 //! reports when its mailbox is full. The remote session then refuses stanzas as the real one would.
 //!
 //! Every member plays both roles. As a home, it *exports* a session with `describe`, and receives stanzas for it in `take_push`.
-//! As the other member, it *imports* that description with `guest`, which returns the remote session. The home reports back
-//! through `is_full` and `is_gone`. The records of exports and imports are weak references, and keep no session alive.
+//! As the other member, it *imports* that description with `remote_session`, which returns the remote session. The home reports
+//! back through `is_full` and `is_gone`. The records of exports and imports are weak references, and keep no session alive.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
@@ -268,7 +268,7 @@ impl Sessions {
 
     /// The handle for a session that a run has described. The same handle is returned for as long as it is referenced. If the run
     /// is this process, it is the real handle, or a placeholder if the session has ended.
-    pub fn guest(&self, run: Run, who: SessionDescriptor) -> Arc<SessionHandle> {
+    pub fn remote_session(&self, run: Run, who: SessionDescriptor) -> Arc<SessionHandle> {
         if let Some(own) = self
             .peers
             .is_own(run)
@@ -282,8 +282,8 @@ impl Sessions {
         let known = imported.entries.entry(who.full.bare()).or_default();
         known.retain(|(handle, _)| handle.strong_count() > 0);
         let mut handles = known.iter().filter_map(|(handle, _)| handle.upgrade());
-        let guest = handles.find(|handle| handle.key == who.key);
-        let guest = guest.unwrap_or_else(|| {
+        let remote = handles.find(|handle| handle.key == who.key);
+        let remote = remote.unwrap_or_else(|| {
             let outlet = Arc::new(HomeForwarder::new(
                 run,
                 who.key,
@@ -297,9 +297,12 @@ impl Sessions {
             known.push((Arc::downgrade(&handle), Arc::downgrade(&outlet)));
             handle
         });
-        guest.set_weight(who.weight);
-        guest.about.inactive.store(!who.is_awake, Ordering::Relaxed);
-        guest
+        remote.set_weight(who.weight);
+        remote
+            .about
+            .inactive
+            .store(!who.is_awake, Ordering::Relaxed);
+        remote
     }
 
     /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. This seat

@@ -4,15 +4,16 @@
 //! then a *suspect*: the next messages are compared by origin-id with the account's recent ones, the [`Window`]. A plain `id` is
 //! compared only on a stream that has just failed to resume a session (see `resends/fingerprint.rs`). All other messages are new.
 //!
-//! If the connection breaks again before the resends are acknowledged, the client sends them a third time, and the originals belong
-//! to an even earlier session. A resumption id therefore also names the earlier sessions, its [`Lineage`]. They are ignored if the
-//! newest one began more than `LINEAGE_MAX_AGE` ago, because the client has then had time to read its acknowledgements.
+//! If the connection breaks again before the resends are acknowledged, the client sends them a third time, and the originals
+//! belong to an even earlier session. A resumption id therefore also names the earlier sessions, its [`Lineage`]. They are
+//! ignored if the newest one began more than `LINEAGE_MAX_AGE` ago, because the client has then had time to read its
+//! acknowledgements.
 //!
 //! A session is *lost* if it ended uncleanly. `failed` is always the lineage that a stream failed to resume, newest first. A
 //! resend key is compared like an archived message.
 //!
-//! Each session has a `Watch`. It starts as `No` or `Suspect`, becomes a `Window` when the recent messages have been loaded, and
-//! returns to `No` when the period for comparisons is over. The server-wide `Suspects` decide how it starts.
+//! Each session has a `DuplicateCheck`. It starts as `No` or `Suspect`, becomes a `Window` when the recent messages have been
+//! loaded, and returns to `No` when the period for comparisons is over. The server-wide `Suspects` decide how it starts.
 //!
 //! A `Resumable` identifies a session by a digest of its full JID and by its start, `since`. Messages are compared by digests
 //! too: a `Sent` holds those of an earlier message, a `Fingerprint` those of a new one, and a `Key` is one such digest.
@@ -25,9 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::metrics::Metrics;
-use eider_storage::{
-    AccountId, ArchiveFilter, Direction, PageRequest, Position, Storage, Timestamp,
-};
+use eider_storage::{AccountId, Position, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
@@ -62,22 +61,22 @@ const LOST_SESSIONS_MAX: usize = 16;
 
 /// A session's state of duplicate detection.
 #[derive(Debug, Default)]
-pub enum Watch {
+pub enum DuplicateCheck {
     /// Its client has no reason to resend anything.
     #[default]
-    No,
+    Off,
     /// Duplicates are possible, and the account's recent messages must be loaded first.
-    Suspect(Box<Suspicion>),
+    NotLoaded(Box<Suspicion>),
     /// The account's recent messages are loaded.
-    Window(Box<Window>),
+    Loaded(Box<Window>),
 }
 
-impl Watch {
+impl DuplicateCheck {
     /// The state for an operation that sends a message for `account` again, which was first sent after `since`. The operation has
     /// searched the account's archive itself, so only the resend keys are loaded.
-    pub fn for_repeated_request(account: &BareJid, since: Timestamp) -> Watch {
+    pub fn for_repeated_request(account: &BareJid, since: Timestamp) -> DuplicateCheck {
         let jid = jid_digest(account.as_str());
-        Watch::Suspect(Box::new(Suspicion {
+        DuplicateCheck::NotLoaded(Box::new(Suspicion {
             failed: Lineage::from([Resumable { jid, since }]),
             until: Instant::now() + CHECK_PERIOD,
             latest_messages_max: Some(0),
@@ -87,16 +86,16 @@ impl Watch {
     /// The sessions that the stream failed to resume, while duplicates are possible.
     pub fn failed(&self) -> &[Resumable] {
         match self {
-            Watch::No => &[],
-            Watch::Suspect(suspicion) => &suspicion.failed,
-            Watch::Window(window) => &window.suspicion.failed,
+            DuplicateCheck::Off => &[],
+            DuplicateCheck::NotLoaded(suspicion) => &suspicion.failed,
+            DuplicateCheck::Loaded(window) => &window.suspicion.failed,
         }
     }
 
     /// Limits the comparison to this number of the session's own latest messages, and ignores its predecessors. That is enough
     /// for a session resumed after a failover, whose client resends only what the mirror had not counted.
     pub fn limit_to_latest(&mut self, messages: usize) {
-        if let Watch::Suspect(suspicion) = self {
+        if let DuplicateCheck::NotLoaded(suspicion) = self {
             suspicion.failed.truncate(1);
             suspicion.latest_messages_max = Some(messages);
         }
@@ -106,9 +105,9 @@ impl Watch {
     /// the message is compared however long an outage lasts.
     pub fn may_be_resend(&mut self, stanza: &Stanza, now: Instant) -> bool {
         let suspicion = match self {
-            Watch::No => return false,
-            Watch::Suspect(suspicion) => suspicion,
-            Watch::Window(window) => &mut window.suspicion,
+            DuplicateCheck::Off => return false,
+            DuplicateCheck::NotLoaded(suspicion) => suspicion,
+            DuplicateCheck::Loaded(window) => &mut window.suspicion,
         };
         let may_be_duplicate = suspicion.concerns(stanza);
         if may_be_duplicate {
@@ -120,24 +119,24 @@ impl Watch {
     /// If a message to a room may be a duplicate, the sessions that the stream failed to resume. The room does the comparison.
     pub fn suspects(&self, stanza: &Stanza) -> Option<Lineage> {
         let suspicion = match self {
-            Watch::No => return None,
-            Watch::Suspect(suspicion) => suspicion,
-            Watch::Window(window) => &window.suspicion,
+            DuplicateCheck::Off => return None,
+            DuplicateCheck::NotLoaded(suspicion) => suspicion,
+            DuplicateCheck::Loaded(window) => &window.suspicion,
         };
         suspicion.concerns(stanza).then(|| suspicion.failed.clone())
     }
 
-    /// Resets the state to [`Watch::No`] if the period for comparisons has ended.
+    /// Resets the state to [`DuplicateCheck::Off`] if the period for comparisons has ended.
     pub fn forget_if_over(&mut self, now: Instant) {
         let is_over = match self {
-            Watch::No => return,
-            Watch::Suspect(suspicion) => suspicion.is_over(now),
+            DuplicateCheck::Off => return,
+            DuplicateCheck::NotLoaded(suspicion) => suspicion.is_over(now),
             // Even an empty window is kept until the period ends. A message to a room is compared with the room's archive, and
             // `suspects` must still report it.
-            Watch::Window(window) => window.suspicion.is_over(now),
+            DuplicateCheck::Loaded(window) => window.suspicion.is_over(now),
         };
         if is_over {
-            *self = Watch::No;
+            *self = DuplicateCheck::Off;
         }
     }
 }
@@ -253,11 +252,11 @@ impl Suspects {
         mut failed: Lineage,
         now: Instant,
         time: Timestamp,
-    ) -> Watch {
+    ) -> DuplicateCheck {
         let newest = failed.first().copied();
         let newest = newest.filter(|session| self.has_lost(account, session));
         if newest.is_none() && !self.is_suspect(account, now) {
-            return Watch::No;
+            return DuplicateCheck::Off;
         }
         // The lineage counts only if its newest session was lost. Without it, messages are compared by origin-id alone.
         match newest {
@@ -268,7 +267,7 @@ impl Suspects {
             }
             Some(_) => {}
         }
-        Watch::Suspect(Box::new(Suspicion {
+        DuplicateCheck::NotLoaded(Box::new(Suspicion {
             failed,
             until: now + CHECK_PERIOD,
             latest_messages_max: None,
@@ -315,7 +314,7 @@ impl Resends {
         failed: Lineage,
         now: Instant,
         time: Timestamp,
-    ) -> Watch {
+    ) -> DuplicateCheck {
         self.suspects.lock().watch(account, failed, now, time)
     }
 
@@ -328,12 +327,12 @@ impl Resends {
         lineage: &[Resumable],
         now: Instant,
         time: Timestamp,
-    ) -> Watch {
+    ) -> DuplicateCheck {
         match lineage.split_first() {
             Some((own, failed)) if own.since >= time.minus_seconds(CHECK_PERIOD.as_secs()) => {
                 self.watch(account, failed.into(), now, time)
             }
-            _ => Watch::No,
+            _ => DuplicateCheck::Off,
         }
     }
 
@@ -356,7 +355,7 @@ impl Resends {
         &self,
         account: AccountId,
         mut suspicion: Suspicion,
-    ) -> Result<Watch, eider_storage::Error> {
+    ) -> Result<DuplicateCheck, eider_storage::Error> {
         // `Timestamp(0)` sets no limit on the keys' age. None is needed, because there are few keys and old ones are deleted.
         let keys =
             self.storage
@@ -372,7 +371,9 @@ impl Resends {
         sent.extend(keys.filter_map(|key| Sent::key(key, &suspicion.failed)));
         sent.shrink_to_fit();
         suspicion.extend_for_attempt(Instant::now());
-        Ok(Watch::Window(Box::new(Window::new(sent, suspicion))))
+        Ok(DuplicateCheck::Loaded(Box::new(Window::new(
+            sent, suspicion,
+        ))))
     }
 
     /// Reads the account's recently sent messages from its archive. Their age counts from the newest archived message, so that a
@@ -542,17 +543,20 @@ mod tests {
         let now = Instant::now();
         let suspects = Suspects::new(now, Timestamp(0));
         let watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
-        let Watch::Suspect(suspicion) = watch else {
+        let DuplicateCheck::NotLoaded(suspicion) = watch else {
             panic!("everyone is suspect after a start");
         };
         assert!(!suspicion.is_over(now + CHECK_PERIOD));
         let later = now + CHECK_PERIOD + Duration::from_secs(1);
         assert!(suspicion.is_over(later));
-        let mut watch = Watch::Suspect(suspicion);
+        let mut watch = DuplicateCheck::NotLoaded(suspicion);
         watch.forget_if_over(now);
-        assert!(matches!(watch, Watch::Suspect(_)));
+        assert!(matches!(watch, DuplicateCheck::NotLoaded(_)));
         watch.forget_if_over(later);
-        assert!(matches!(watch, Watch::No), "an idle session keeps nothing");
+        assert!(
+            matches!(watch, DuplicateCheck::Off),
+            "an idle session keeps nothing"
+        );
     }
 
     #[test]

@@ -17,7 +17,8 @@ fn session(account: i64) -> Arc<SessionHandle> {
     Arc::new(SessionHandle::new(full, account, None, since, 1024))
 }
 
-/// The heir is the session that reads the account's unacknowledged messages. Among connected ones, the highest priority wins.
+/// The next reader is the session that reads the account's unacknowledged messages. Among connected ones, the highest priority
+/// wins.
 #[test]
 fn a_connected_session_is_preferred_for_unacknowledged_messages() {
     let sessions = Sessions::default();
@@ -37,10 +38,10 @@ fn a_connected_session_is_preferred_for_unacknowledged_messages() {
         add_available("anna@h/away", 5),
         add_available("anna@h/here", 0),
     );
-    let heir = || sessions.with("anna@h", |entry| entry?.heir().map(|heir| heir.key));
-    assert_eq!(heir(), Some(away.key));
+    let next_reader = || sessions.with("anna@h", |entry| entry?.next_reader().map(|next| next.key));
+    assert_eq!(next_reader(), Some(away.key));
     away.about.waits_until.store(1, Ordering::Relaxed);
-    assert_eq!(heir(), Some(here.key));
+    assert_eq!(next_reader(), Some(here.key));
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! The handlers of the messages from other members, which `eider_core::peers::messages` describes. The sender's next message
 //! waits for a handler, so slow work is spawned. `receipt` sends the reply, or reports a failure if it is dropped. `source` is
-//! the sending process, and `source.repeated` is set if it sent the message before, to a home that then failed. A *doubt* marks a
-//! stanza that may be a duplicate, and a *guest* is the local stand-in for a session on another member.
+//! the sending process, and `source.repeated` is set if it sent the message before, to a home that then failed.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use eider_core::messages::writer::SERVICE_WEIGHT;
 use eider_core::peers::payload::ChangeError;
 use eider_core::peers::{Handle, Receipt, ReplyKind, Source, messages};
 use eider_core::sessions::federation::OutboundRoute as _;
-use eider_core::sessions::resends::federation::doubt_of;
+use eider_core::sessions::resends::federation::resend_mark_of;
 use eider_net::stream::Kick;
 use eider_storage::AccountId;
 use eider_xmpp::stanza::{Kind, PresenceType};
@@ -42,7 +41,7 @@ impl Handle<Dispatcher> for messages::Message {
         source: Source,
         receipt: Receipt<Self::Reply>,
     ) {
-        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
+        let resend_mark = resend_mark_of(self.resend_mark, source.repeated, &self.stanza);
         let router = &dispatcher.parts.router;
         router
             .receive(
@@ -50,7 +49,7 @@ impl Handle<Dispatcher> for messages::Message {
                 self.weight,
                 self.is_behind,
                 source.run,
-                doubt,
+                resend_mark,
                 receipt,
             )
             .await;
@@ -59,11 +58,14 @@ impl Handle<Dispatcher> for messages::Message {
 
 impl Handle<Dispatcher> for messages::RoomMessage {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let from = dispatcher.parts.sessions.guest(source.run, self.who);
+        let resend_mark = resend_mark_of(self.resend_mark, source.repeated, &self.stanza);
+        let from = dispatcher
+            .parts
+            .sessions
+            .remote_session(source.run, self.who);
         let router = &dispatcher.parts.router;
         router
-            .receive_for_room(&from, self.stanza, self.kept, doubt, receipt)
+            .receive_for_room(&from, self.stanza, self.kept, resend_mark, receipt)
             .await;
     }
 }
@@ -80,7 +82,10 @@ impl Handle<Dispatcher> for messages::Whispered {
 impl Handle<Dispatcher> for messages::SessionStanza {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let (router, stanza) = (&dispatcher.parts.router, self.stanza);
-        let from = dispatcher.parts.sessions.guest(source.run, self.who);
+        let from = dispatcher
+            .parts
+            .sessions
+            .remote_session(source.run, self.who);
         if stanza.kind() != Kind::Presence {
             router.answer_remote_session(from, stanza, receipt);
         } else if stanza.presence_type() == Ok(PresenceType::Probe) {
@@ -127,7 +132,10 @@ impl Handle<Dispatcher> for messages::Directed {
 
 impl Handle<Dispatcher> for messages::Show {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let viewer = dispatcher.parts.sessions.guest(source.run, self.viewer);
+        let viewer = dispatcher
+            .parts
+            .sessions
+            .remote_session(source.run, self.viewer);
         let presence = &dispatcher.parts.presence;
         presence
             .show_to_remote_session(&viewer, &self.contact, self.before)
@@ -251,10 +259,10 @@ impl Handle<Dispatcher> for messages::Clients {
 impl Handle<Dispatcher> for messages::Arrived {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         // This is not spawned, to keep the order: a broken stream and its replacement may both have delivered this stanza.
-        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
+        let resend_mark = resend_mark_of(self.resend_mark, source.repeated, &self.stanza);
         let router = &dispatcher.parts.router;
         router
-            .arrive_from_member(self.stanza, source.run, doubt)
+            .arrive_from_member(self.stanza, source.run, resend_mark)
             .await;
         receipt.done();
     }

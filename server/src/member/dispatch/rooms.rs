@@ -7,8 +7,8 @@
 //! delay neither later messages nor the move of a slot. It replies with the result of the work, or reports a failure if that is
 //! `None`.
 //!
-//! A session on the sending member is described by `who`, from which `guest` gets its local stand-in. A `key` is the number that
-//! identifies a session.
+//! A session on the sending member is described by `who`, from which `remote_session` gets its local stand-in. A `key` is the
+//! number that identifies a session.
 
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ impl Handle<Dispatcher> for messages::ReplayFailed {
 /// A session asks a room to continue after its archive's `position`, for example because one of them has a new home.
 impl Handle<Dispatcher> for messages::Back {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let remote = home.parts.sessions.guest(source.run, self.who);
+        let remote = home.parts.sessions.remote_session(source.run, self.who);
         let rooms = home.parts.router.rooms();
         rooms
             .report_rejoin(remote, self.address, self.position)
@@ -70,7 +70,7 @@ impl Handle<Dispatcher> for messages::Back {
 /// If it is active again, the room sends the presence that it has held back.
 impl Handle<Dispatcher> for messages::Awake {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let remote = home.parts.sessions.guest(source.run, self.who);
+        let remote = home.parts.sessions.remote_session(source.run, self.who);
         let rooms = home.parts.router.rooms();
         rooms.awake_locally(&remote, &self.room).await;
         receipt.done();

@@ -95,7 +95,7 @@ fn a_message_refused_by_a_closing_session_goes_to_the_next_session() {
     });
     ending.mailbox.close();
     assert!(!deliver(&delivery, 1));
-    let successor = online(&sessions, "a@h/heir");
+    let successor = online(&sessions, "a@h/successor");
     sessions.remove(&ending, |_| {});
     let controls = successor.mailbox.close().controls;
     assert!(matches!(controls.as_slice(), [Control::CatchUp]));
@@ -104,7 +104,7 @@ fn a_message_refused_by_a_closing_session_goes_to_the_next_session() {
 #[test]
 fn an_undelivered_message_stays_unacknowledged_and_is_read_from_storage() {
     let (sessions, delivery) = setup();
-    let successor = online(&sessions, "a@h/heir");
+    let successor = online(&sessions, "a@h/successor");
     let ledger = |check: &dyn Fn(&mut Ledger)| {
         sessions.with("a@h", |entry| {
             check(&mut entry.expect("it has sessions").ledger)
@@ -130,7 +130,7 @@ fn messages_of_a_panicked_session_can_go_to_another_session() {
     assert!(deliver(&delivery, 1));
     // The session's task had taken the message from its mailbox, and lost it in the panic.
     panicked.mailbox.close();
-    let successor = online(&sessions, "a@h/heir");
+    let successor = online(&sessions, "a@h/successor");
     sessions.remove(&panicked, |_| {});
     let claim =
         |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, successor.key));

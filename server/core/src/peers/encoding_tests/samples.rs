@@ -9,8 +9,8 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
 use crate::peers::messages::{
-    Doubt, MirrorState, MirrorUpdate, MovingSession, PaidPositions, SenderCopy, SentStanza,
-    SessionDescriptor,
+    MirrorState, MirrorUpdate, MovingSession, PaidPositions, PossibleResend, SenderCopy,
+    SentStanza, SessionDescriptor,
 };
 use crate::peers::payload::*;
 
@@ -53,8 +53,8 @@ pub fn who() -> SessionDescriptor {
 
 /// The mark on a message that may be a resend. `failed` has the sessions that the client could not resume, each as the digest of
 /// its JID and its start time.
-pub fn doubt() -> Option<Doubt> {
-    Some(Doubt {
+pub fn resend_mark() -> Option<PossibleResend> {
+    Some(PossibleResend {
         by: 6,
         since: 7,
         failed: vec![(8, 9)],

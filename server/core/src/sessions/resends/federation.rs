@@ -5,9 +5,9 @@
 //! id and payload. The earlier keys are read from storage, so this also works after a crash, and are cached for the period.
 //!
 //! In a cluster, a message is checked at its recipient's home. Another run that forwards it there can mark it as a possible
-//! duplicate. This mark, a *doubt* (`messages::Doubt`), starts a check period for the sender. It has one of three causes: a
+//! duplicate. This *resend mark* (`messages::PossibleResend`), starts a check period for the sender. It has one of three causes: a
 //! stream at that member may be resending, a client there may be resending, or the peer message itself is repeated after a
-//! failover. A doubt's `since` is the earliest time of the original. Its `by` is the key of the client's session, or else
+//! failover. A resend mark's `since` is the earliest time of the original. Its `by` is the key of the client's session, or else
 //! `BY_STREAM` or `BY_STREAMS`.
 
 use std::collections::{HashMap, HashSet};
@@ -39,7 +39,7 @@ const DOMAINS_MAX: usize = 100_000;
 /// Longer than any process runs.
 const FOREVER: Duration = Duration::from_secs(20 * 365 * 86_400);
 
-/// The values of [`messages::Doubt::by`] for a doubt that is caused by one stream, and by several.
+/// The values of [`messages::PossibleResend::by`] for a resend mark that is caused by one stream, and by several.
 const BY_STREAM: u64 = 0;
 const BY_STREAMS: u64 = 1;
 
@@ -88,15 +88,15 @@ struct State {
     all_suspect_until: Instant,
     /// By remote domain.
     domains: HashMap<String, Vec<DomainPair>, RandomState>,
-    /// The periods that doubts have started, by sender.
+    /// The periods that resend marks have started, by sender.
     reported: HashMap<Jid, ReportedPeriod, RandomState>,
 }
 
 struct ReportedPeriod {
-    /// The run that reported the doubt.
+    /// The run that reported the resend mark.
     run: Run,
-    /// The cause of the doubt: `BY_STREAM`, `BY_STREAMS`, or the key of the session whose client may be resending. It is
-    /// overwritten with another run's id if that run forwards a message without a doubt.
+    /// The cause of the resend mark: `BY_STREAM`, `BY_STREAMS`, or the key of the session whose client may be resending. It is
+    /// overwritten with another run's id if that run forwards a message without a resend mark.
     by: u64,
     /// Whether a client may be resending, and not a remote server or a member.
     is_by_session: bool,
@@ -104,7 +104,12 @@ struct ReportedPeriod {
 }
 
 impl ReportedPeriod {
-    fn new(from: &Jid, run: Run, reported: &messages::Doubt, now: Instant) -> ReportedPeriod {
+    fn new(
+        from: &Jid,
+        run: Run,
+        reported: &messages::PossibleResend,
+        now: Instant,
+    ) -> ReportedPeriod {
         let since = Timestamp(reported.since);
         let is_by_session = reported.by > BY_STREAMS;
         // A session with a bare JID stands for an administrative operation, whose caller can repeat it after many other messages.
@@ -146,12 +151,12 @@ impl State {
         pair.period.as_mut()
     }
 
-    /// Records the doubt, if any, with which `run` has forwarded a message. Returns whether the message may be a duplicate.
+    /// Records the resend mark, if any, with which `run` has forwarded a message. Returns whether the message may be a duplicate.
     fn note_reported(
         &mut self,
         from: &Jid,
         run: Run,
-        reported: Option<&messages::Doubt>,
+        reported: Option<&messages::PossibleResend>,
         now: Instant,
     ) -> bool {
         let by_sender = &mut self.reported;
@@ -159,15 +164,16 @@ impl State {
             .get_mut(from)
             .filter(|known| now <= known.period.until);
         match (reported, known) {
-            // This run is not the one that reported the doubt. A dead home's last messages can arrive after its successor has
-            // repeated them, so they are compared even without a doubt. The first one drops the cached keys, which lack what was
-            // stored since. Storing the run in `by` records that this was done, and makes the next doubt start a new period.
+            // This run is not the one that reported the resend mark. A dead home's last messages can arrive after its successor
+            // has repeated them, so they are compared even without a resend mark. The first one drops the cached keys, which lack
+            // what was stored since. Storing the run in `by` records that this was done, and makes the next resend mark start a
+            // new period.
             (None, Some(known)) if known.run != run => {
                 if std::mem::replace(&mut known.by, run) != run {
                     known.period.recent_keys.clear();
                 }
             }
-            // A session mixes messages that have a doubt with others, such as typing notifications, so these do not end the
+            // A session mixes messages that have a resend mark with others, such as typing notifications, so these do not end the
             // period. Its client can resend only what earlier sessions have sent, so the cached keys stay valid.
             (None, Some(known)) if known.is_by_session => return false,
             (None, _) => {
@@ -253,19 +259,19 @@ impl State {
     }
 }
 
-/// Returns the doubt for a peer message: the one that its sender has `reported`, or else a new one if the message itself was
+/// Returns the resend mark for a peer message: the one that its sender has `reported`, or else a new one if the message itself was
 /// `repeated` after a failover.
-pub fn doubt_of(
-    reported: Option<messages::Doubt>,
+pub fn resend_mark_of(
+    reported: Option<messages::PossibleResend>,
     repeated: Option<Timestamp>,
     stanza: &Stanza,
-) -> Option<messages::Doubt> {
+) -> Option<messages::PossibleResend> {
     reported.or_else(|| {
         let (since, from) = (repeated?.0, stanza.from()?);
         // `failed` normally lists the sessions that a client could not resume. Listing the sender there makes
-        // `Doubt::is_repeated` true, which tells this doubt from one that a stream has caused.
+        // `PossibleResend::is_repeated` true, which tells this resend mark from one that a stream has caused.
         let failed = vec![(jid_digest(from.as_str()), since)];
-        Some(messages::Doubt {
+        Some(messages::PossibleResend {
             by: BY_STREAM,
             since,
             failed,
@@ -274,7 +280,7 @@ pub fn doubt_of(
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DuplicateCheck {
+pub enum Seen {
     New,
     /// The message is a duplicate.
     Again,
@@ -317,18 +323,19 @@ impl FederatedResends {
         self.state.lock().note_stream_elsewhere(remote, now);
     }
 
-    /// Records whether `run` has forwarded this sender's next message with a doubt. Returns whether the message may be a duplicate.
-    pub fn tell(&self, from: &Jid, run: Run, reported: Option<&messages::Doubt>) -> bool {
+    /// Records whether `run` has forwarded this sender's next message with a resend mark. Returns whether the message may be a
+    /// duplicate.
+    pub fn tell(&self, from: &Jid, run: Run, reported: Option<&messages::PossibleResend>) -> bool {
         self.state
             .lock()
             .note_reported(from, run, reported, Instant::now())
     }
 
-    /// The doubt to send to the addressee's home with a stanza that has arrived on a stream here.
-    pub fn doubt_to_report(&self, from: &Jid, to: &Jid) -> Option<messages::Doubt> {
+    /// The resend mark to send to the addressee's home with a stanza that has arrived on a stream here.
+    pub fn resend_mark_to_report(&self, from: &Jid, to: &Jid) -> Option<messages::PossibleResend> {
         let mut state = self.state.lock();
         let period = state.stream_period(from, to, Instant::now())?;
-        Some(messages::Doubt {
+        Some(messages::PossibleResend {
             by: if period.has_several_streams {
                 BY_STREAMS
             } else {
@@ -339,8 +346,8 @@ impl FederatedResends {
         })
     }
 
-    /// Forgets the reported doubt for a sender whose streams are now on this member. It would override their state.
-    pub fn forget_reported_doubt(&self, from: &Jid) {
+    /// Forgets the reported resend mark for a sender whose streams are now on this member. It would override their state.
+    pub fn forget_reported_resend_mark(&self, from: &Jid) {
         self.state.lock().reported.remove(from);
     }
 
@@ -374,7 +381,7 @@ impl FederatedResends {
         stanza: &Stanza,
         account: AccountId,
         will_store: bool,
-        then: impl FnOnce(DuplicateCheck) -> R,
+        then: impl FnOnce(Seen) -> R,
     ) -> R {
         let mut state = self.state.lock();
         let addresses = stanza.from().zip(stanza.to());
@@ -382,10 +389,10 @@ impl FederatedResends {
             .and_then(|(from, to)| Some((from, state.current_period(from, to, Instant::now())?)));
         let Some((from, period)) = period.filter(|_| stanza.id().is_some()) else {
             drop(state);
-            return then(DuplicateCheck::New);
+            return then(Seen::New);
         };
         let Some((_, keys)) = period.recent_keys.get_mut(&(from.bare(), account)) else {
-            return then(DuplicateCheck::Unknown);
+            return then(Seen::Unknown);
         };
         // Skip the hashing if there is nothing to compare with and nothing to remember.
         let key = (period.has_several_streams || !keys.is_empty()).then(|| received_key(stanza));
@@ -400,11 +407,7 @@ impl FederatedResends {
                 keys.contains(&key)
             }
         });
-        then(if is_duplicate {
-            DuplicateCheck::Again
-        } else {
-            DuplicateCheck::New
-        })
+        then(if is_duplicate { Seen::Again } else { Seen::New })
     }
 
     /// If a message to a room may be a duplicate, describes its sender as a session that could not be resumed. The room then
@@ -549,8 +552,8 @@ mod tests {
         );
     }
 
-    /// Whether the keys are still cached after a doubt from run 1 with the cause `by`, and then the `later` messages. Each of
-    /// those is given as the run that forwards it, and whether it has the same doubt.
+    /// Whether the keys are still cached after a resend mark from run 1 with the cause `by`, and then the `later` messages. Each
+    /// of those is given as the run that forwards it, and whether it has the same resend mark.
     fn keeps_recent_keys(by: u64, later: &[(Run, bool)]) -> bool {
         let now = Instant::now();
         let mut state = State {
@@ -559,7 +562,7 @@ mod tests {
             reported: HashMap::default(),
         };
         let from = Jid::parse("a@here/phone").expect("a JID");
-        let reported = messages::Doubt {
+        let reported = messages::PossibleResend {
             by,
             since: 0,
             failed: Vec::new(),
@@ -567,15 +570,16 @@ mod tests {
         assert!(state.note_reported(&from, 1, Some(&reported), now));
         let recent_keys = &mut state
             .current_period(&from, &from, now)
-            .expect("a doubt")
+            .expect("a resend mark")
             .recent_keys;
         recent_keys.insert(
             (from.bare(), AccountId(1)),
             (from.bare(), RecentKeys::default()),
         );
-        for &(run, has_doubt) in later {
-            let is_compared = state.note_reported(&from, run, has_doubt.then_some(&reported), now);
-            assert_eq!(is_compared, has_doubt || run != 1);
+        for &(run, has_resend_mark) in later {
+            let is_compared =
+                state.note_reported(&from, run, has_resend_mark.then_some(&reported), now);
+            assert_eq!(is_compared, has_resend_mark || run != 1);
         }
         state
             .current_period(&from, &from, now)
