@@ -33,6 +33,9 @@ const ACK_REQUEST_PAUSE: Duration = Duration::from_millis(100);
 const ACK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// After this many stanzas, an acknowledgement is requested without a pause.
 const ACK_REQUEST_STANZAS: u64 = 200;
+/// After this many bytes, an acknowledgement is requested even if one is pending. Socket buffers can hold more than a slow server
+/// reads within the timeout, so it must find requests along the way.
+const ACK_REQUEST_BYTES: usize = 64 * 1024;
 
 /// Whether the other server acknowledges (XEP-0198).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +70,7 @@ pub struct Sending {
     /// The next acknowledgement is requested at this time, or when `sent` reaches the count below.
     next_request_at: Instant,
     next_request_after_sent: u64,
+    bytes_since_request: usize,
     /// Since when this side has been waiting for `<enabled/>`, or for an acknowledgement that confirms more stanzas.
     awaiting_answer_since: Option<Instant>,
 }
@@ -84,6 +88,7 @@ impl Sending {
             ack_request: None,
             next_request_at: Instant::now(),
             next_request_after_sent: 0,
+            bytes_since_request: 0,
             awaiting_answer_since: None,
         }
     }
@@ -155,13 +160,21 @@ impl Sending {
             is_more = false;
             for (pair_index, pair) in self.pairs.iter().enumerate() {
                 if let Some(queued) = pair.take(&self.handle) {
-                    writer.send(queued.outbound.stanza.as_bytes());
+                    let stanza = &queued.outbound.stanza;
+                    writer.send(stanza.as_bytes());
+                    self.bytes_since_request += stanza.as_bytes().len();
                     self.unconfirmed.push_back((pair_index, queued));
                     self.sent += 1;
                     is_more = true;
                 }
             }
         }
+
+        let has_acks = matches!(self.ack_support, AckSupport::From(_));
+        if has_acks && self.bytes_since_request >= ACK_REQUEST_BYTES {
+            self.request_ack(writer, now);
+        }
+
         let is_due = self.next_request_at <= now || self.next_request_after_sent <= self.sent;
         if is_due && self.ack_request.is_none() && !self.unconfirmed.is_empty() {
             self.request_ack(writer, now);
@@ -171,6 +184,8 @@ impl Sending {
 
     /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
     fn request_ack(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+        self.bytes_since_request = 0;
+
         let mut ping = None;
         if self.ack_support == AckSupport::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
@@ -257,7 +272,8 @@ impl Sending {
         }
     }
 
-    fn confirmed(&self) -> u64 {
+    /// How many stanzas of this stream are confirmed.
+    pub fn confirmed(&self) -> u64 {
         self.sent - self.unconfirmed.len() as u64
     }
 

@@ -78,7 +78,7 @@ pub struct Stream {
     /// When to close the stream, so that the remote server reconnects to the cluster member that now serves its domain.
     close_at: Option<Instant>,
     last_used: Instant,
-    /// When the write buffer was last flushed, or stopped being empty.
+    /// When the write buffer was last flushed or stopped being empty, or the peer confirmed stanzas during a write.
     last_written: Instant,
     /// While closing: the deadline for the last acknowledgements, and the error condition to send.
     closing: Option<(Instant, Option<StreamCondition>)>,
@@ -446,10 +446,21 @@ impl Stream {
                 self.acknowledge_at = Some(lanes.received()).filter(|last| *last > lanes.handled());
                 self.acknowledge();
             }
-            (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
+            (ns::SM, "a") => self.on_acknowledged(element, now)?,
             _ if is_incoming => return Err(StreamCondition::UnsupportedStanzaType.into()),
             // Some servers repeat their features.
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// A peer that confirms more stanzas is reading, even if the socket has no room yet, so the write timeout starts again.
+    fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
+        let before = self.sending.confirmed();
+        self.sending.on_acknowledged(element, now)?;
+
+        if self.sending.confirmed() > before && self.channel.writer.waiting() > 0 {
+            self.last_written = now;
         }
         Ok(())
     }
@@ -490,7 +501,7 @@ impl Stream {
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
         let failure = match &exit {
             Exit::Ended(end) => {
-                tracing::debug!("a stream with another server ended: {end}");
+                log_end(end, &domains);
                 Some(Failure::from(end)).filter(|_| self.login.is_none())
             }
             Exit::Closing(_) => None,
@@ -589,6 +600,18 @@ impl Drop for Stream {
                 .stream(&proof.theirs, &proof.ours, InboundStreamEvent::Broke);
         }
         self.handle.set_over();
+    }
+}
+
+/// `domains` are those to which the stream was sending.
+fn log_end(end: &StreamEnd, domains: &[String]) {
+    let is_timeout = matches!(end, StreamEnd::LocalError(error) if error.condition == StreamCondition::ConnectionTimeout);
+    match domains.first() {
+        Some(to) if is_timeout => tracing::info!(
+            to,
+            "closing a stream: the remote server made no progress within federation.ping_timeout_seconds"
+        ),
+        _ => tracing::debug!("a stream with another server ended: {end}"),
     }
 }
 
