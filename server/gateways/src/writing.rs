@@ -275,7 +275,7 @@ impl<'a> Writing<'a> {
         let Some(queued) = line.take(self.connection.key()) else {
             return false;
         };
-        writer.send(queued.outbound.stanza.as_bytes());
+        writer.send(queued.stanza_at(Instant::now()).as_bytes());
         self.written += 1;
         let line = line.clone();
         self.unconfirmed.push_back(Written { line, queued });

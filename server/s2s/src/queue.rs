@@ -14,17 +14,23 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
+use eider_base::clock;
 use eider_config::Federation;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::{Refused, STANZA_OVERHEAD_BYTES};
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::ns;
+use eider_xmpp::payload::delay;
+use eider_xmpp::stanza::{Kind, Stanza};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Stanzas that an empty queue keeps room for.
 const IDLE_CAPACITY: usize = 64;
+/// Shorter waits, such as for a new connection, get no `<delay/>`, because clients do not ring for a delayed call.
+const LATE_AFTER: Duration = Duration::from_secs(10);
 
 /// After this many streams have broken at the same stanza, it is returned to its sender, so that it blocks no others.
 pub const BREAKS_MAX: u32 = 3;
@@ -64,6 +70,23 @@ pub struct QueuedStanza {
 }
 
 impl QueuedStanza {
+    /// The stanza to write at `now`. A message or presence that is late says when it was sent (XEP-0203).
+    pub fn stanza_at(&self, now: Instant) -> Stanza {
+        let stanza = &self.outbound.stanza;
+        let waited = now.saturating_duration_since(self.since);
+        let needs_delay = waited >= LATE_AFTER
+            && stanza.kind() != Kind::Iq
+            && !stanza.is_error()
+            && !stanza.has("delay", ns::DELAY);
+
+        if needs_delay && let Some(from) = stanza.from() {
+            let sent_at = clock::timestamp().0 - waited.as_micros() as i64;
+            let delay = delay::fragment(from.domain(), sent_at);
+            return stanza.rewrite().append(&delay).build();
+        }
+        stanza.clone()
+    }
+
     fn bytes(&self) -> usize {
         cost(&self.outbound.stanza)
     }
@@ -385,6 +408,27 @@ mod tests {
         queue.put_back(sent.into_iter());
         assert_eq!(queue.give_up(|_, is_first| is_first).len(), 1);
         assert_eq!(ids(&queue), ["2"]);
+    }
+
+    #[test]
+    fn a_late_message_says_once_when_it_was_sent() {
+        const HOUR_MICROS: i64 = 3_600_000_000;
+        let mut queued = QueuedStanza {
+            outbound: outbound(1, true),
+            since: Instant::now(),
+            breaks: 0,
+        };
+        assert!(!queued.stanza_at(queued.since).has("delay", ns::DELAY));
+
+        let in_an_hour = queued.since + Duration::from_secs(3_600);
+        let before = clock::timestamp().0;
+        let late = queued.stanza_at(in_an_hour);
+        let element = late.child("delay", ns::DELAY).expect("a delay");
+        let sent_at = delay::Delay::parse(&element).expect("a stamp").unix_micros;
+        assert!((before..=clock::timestamp().0).contains(&(sent_at + HOUR_MICROS)));
+
+        queued.outbound.stanza = late;
+        assert_eq!(queued.stanza_at(in_an_hour).children().count(), 1);
     }
 
     #[test]

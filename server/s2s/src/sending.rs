@@ -160,7 +160,7 @@ impl Sending {
             is_more = false;
             for (pair_index, pair) in self.pairs.iter().enumerate() {
                 if let Some(queued) = pair.take(&self.handle) {
-                    let stanza = &queued.outbound.stanza;
+                    let stanza = queued.stanza_at(now);
                     writer.send(stanza.as_bytes());
                     self.bytes_since_request += stanza.as_bytes().len();
                     self.unconfirmed.push_back((pair_index, queued));
