@@ -291,9 +291,14 @@ impl Pair {
     /// `bounce_first` also bounces the first stanza, because it keeps breaking streams.
     async fn give_up(&self, shared: &Shared, failure: &Failure, mut bounce_first: bool) {
         let (from, to) = (&self.from, &self.to);
-        tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
+        let previous = self.state.lock().failure.replace(failure.text.clone());
+        if previous.as_ref() == Some(&failure.text) {
+            tracing::debug!(from, to, "a remote server is still unreachable");
+        } else {
+            tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
+        }
         shared.metrics.server_not_reached(failure.cause.as_str());
-        self.state.lock().failure = Some(failure.text.clone());
+
         let max_age = shared.config.borrow().federation.message_seconds;
         let max_age = Duration::from_secs(max_age.into());
         loop {
