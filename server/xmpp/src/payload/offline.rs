@@ -1,5 +1,6 @@
 //! XEP-0160: Best Practices for Handling Offline Messages
 
+use crate::ns;
 use crate::payload::{hints, visible};
 use crate::stanza::{MessageType, Stanza};
 
@@ -9,4 +10,30 @@ pub fn storable(stanza: &Stanza, kind: MessageType) -> bool {
     matches!(kind, MessageType::Chat | MessageType::Normal)
         && !hints::no_store(stanza)
         && !visible::is_blank(stanza)
+        && !is_archive_result(stanza)
+}
+
+/// A result of an archive query (XEP-0313) is of use only to the session that sent the query.
+fn is_archive_result(stanza: &Stanza) -> bool {
+    stanza.has("result", ns::MAM)
+        && stanza.to().is_some_and(|to| !to.is_bare())
+        && !hints::is_kept(stanza)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn archive_results_are_not_stored() {
+        let is_stored = |payload: &str| {
+            let xml = format!("<message from='room@x' to='a@h/1'>{payload}</message>");
+            let stanza = Stanza::parse_stored(xml.into()).expect("well-formed");
+            storable(&stanza, MessageType::Normal)
+        };
+
+        assert!(!is_stored("<result xmlns='urn:xmpp:mam:2'/>"));
+        assert!(is_stored("<result xmlns='urn:xmpp:mam:2'/><body>a</body>"));
+        assert!(is_stored("<result xmlns='urn:test'/>"));
+    }
 }
