@@ -149,7 +149,7 @@ pub fn ver(info: &Info, hash: Hash) -> Result<String, IllFormed> {
 fn input(info: &Info) -> Result<String, IllFormed> {
     let mut out = String::new();
     let mut identities: Vec<&Identity> = info.identities.iter().collect();
-    identities.sort_by_key(|identity| key(identity));
+    identities.sort_by_key(|&identity| (key(identity), identity.name.as_deref()));
     if identities
         .windows(2)
         .any(|two| key(two[0]) == key(two[1]) && two[0].name == two[1].name)

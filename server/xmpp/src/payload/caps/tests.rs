@@ -77,6 +77,23 @@ fn verdicts() {
 }
 
 #[test]
+fn the_order_of_identities_does_not_matter() {
+    let ver_of = |names: &[&'static str]| {
+        let identities = names
+            .iter()
+            .map(|name| Identity::new("client", "pc").named(*name));
+        let info = Info {
+            identities: identities.collect(),
+            ..exodus()
+        };
+        ver(&info, Hash::Sha1)
+    };
+
+    assert_eq!(ver_of(&["A", "B"]).unwrap(), ver_of(&["B", "A"]).unwrap());
+    assert_eq!(ver_of(&["A", "B", "A"]), Err(IllFormed::Identity));
+}
+
+#[test]
 fn ill_formed() {
     let mut info = psi();
     info.identities.push(info.identities[0].clone());
