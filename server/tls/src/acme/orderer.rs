@@ -300,7 +300,7 @@ impl HostOrderer {
                 }
                 let wait = http.take_retry_after().unwrap_or(self.poll_interval);
                 self.poll_interval = (self.poll_interval * 2).min(MAX_POLL_INTERVAL);
-                return Ok(wait);
+                return Ok(wait.max(FIRST_POLL_INTERVAL));
             }
             OrderAction::Answer(answers) => {
                 order.answers = answers;
@@ -551,5 +551,8 @@ impl HostOrderer {
 
 /// Whether a request that failed with this ACME error type, or without one, may succeed later.
 fn is_temporary(kind: Option<&str>) -> bool {
-    matches!(kind, None | Some("rateLimited" | "serverInternal"))
+    matches!(
+        kind,
+        None | Some("rateLimited" | "serverInternal" | "badNonce")
+    )
 }
