@@ -3,6 +3,8 @@
 //! An `Authority` is pebble together with the DNS server that it queries, whose records a test can set. The option `acme.proof`
 //! is the challenge type.
 
+mod failed_requests;
+
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
