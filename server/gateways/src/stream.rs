@@ -88,7 +88,13 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
                 serve_as(&shared, &component, channel, peer, permit.is_some()).await;
             }
             Err(end) => {
-                tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
+                // `eider check` and load balancers disconnect without sending a header.
+                let is_probe = name.is_empty() && matches!(end, StreamEnd::Broken(_));
+                if is_probe || shared.stop.is_cancelled() {
+                    tracing::debug!(%peer, "a connection ended before its handshake: {end}");
+                } else {
+                    tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
+                }
                 channel
                     .writer
                     .close_after(&end, &shared.parts.metrics)
