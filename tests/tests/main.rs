@@ -55,6 +55,7 @@ mod sources;
 mod spam;
 mod spreadsheets;
 mod start;
+mod stop;
 mod talk;
 mod temporary_errors;
 mod tidy;

@@ -68,12 +68,13 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
                 Ok(socket)
             }
         };
-        let mut channel = match timeout_at(deadline, securing).await {
-            Ok(Ok(socket)) => Channel::new(socket, limits),
-            Ok(Err(error)) => {
+        let securing = timeout_at(deadline, securing);
+        let mut channel = match shared.stop.run_until_cancelled(securing).await {
+            Some(Ok(Ok(socket))) => Channel::new(socket, limits),
+            Some(Ok(Err(error))) => {
                 return tracing::info!(%peer, "the TLS handshake with a component failed: {error}");
             }
-            Err(_) => return,
+            Some(Err(_)) | None => return,
         };
         let mut name = String::new();
         let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));

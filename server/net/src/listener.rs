@@ -93,7 +93,8 @@ pub async fn serve<B, N, S, F>(
         let session = Box::pin(async move {
             parts.metrics.connections_accepted.inc();
             let negotiating = async {
-                let connection = connection.admit(&parts, &settings).await?;
+                let admitting = connection.admit(&parts, &settings);
+                let connection = parts.stop.run_until_cancelled(admitting).await??;
                 begin(parts.clone(), connection).await
             };
             match AssertUnwindSafe(negotiating).catch_unwind().await {

@@ -150,6 +150,6 @@ async fn open(
         Some((socket, tls, bindings, speaks_http))
     };
     let seconds = parts.config.borrow().login.deadline_seconds;
-    let opened = timeout(Duration::from_secs(seconds.into()), opening).await;
-    opened.ok()?
+    let opening = timeout(Duration::from_secs(seconds.into()), opening);
+    parts.stop.run_until_cancelled(opening).await?.ok()?
 }

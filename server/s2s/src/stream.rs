@@ -567,6 +567,12 @@ impl Stream {
     /// RFC 6120 §4.4: sends the closing tag, and still accepts stanzas in flight. Returns whether the peer closed its stream too.
     async fn close(&mut self, why: Option<StreamCondition>) -> bool {
         self.channel.writer.end(why.map(StreamError::new).as_ref());
+        // A peer that may not send on this stream has no stanzas in flight for which a shutdown must wait.
+        if self.shared.stop.is_cancelled() && !self.is_authenticated() && self.login.is_some() {
+            self.channel.writer.shut_down().await;
+            return false;
+        }
+
         let rest = async {
             self.channel.writer.flush().await?;
             loop {

@@ -149,10 +149,14 @@ impl Bosh {
         self.sessions
             .lock()
             .insert(session_id.clone(), session.clone());
-        let (service, watched) = (self.clone(), session.clone());
+        // This task outlives the stream. A strong reference would keep the archive writer running during a shutdown.
+        let service = Arc::downgrade(self);
+        let watched = session.clone();
         tasks::spawn(async move {
             watched.watch().await;
-            service.sessions.lock().remove(&session_id);
+            if let Some(service) = service.upgrade() {
+                service.sessions.lock().remove(&session_id);
+            }
         });
         let stream = Secured::Carried(Box::new(Stream(session.clone())));
         (self.begin)(Accepted {

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::future::{Future as _, poll_fn};
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -22,7 +23,8 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::websocket::WebSocket;
 use super::{Client, UpgradeHandle, cors, forwarded};
@@ -35,6 +37,8 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client has to receive its last response.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a shutdown waits for a client that has no request in progress.
+const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A connection that speaks HTTP.
 pub struct Http {
@@ -64,7 +68,10 @@ impl Http {
         // The WebSocket handler stores the client here when it accepts an upgrade.
         let upgraded = Arc::new(OnceLock::new());
         let (answering, upgraded_client) = (http.clone(), upgraded.clone());
+        let has_request = Arc::new(AtomicBool::new(false));
+        let saw_request = has_request.clone();
         let service = service_fn(move |request| {
+            saw_request.store(true, Ordering::Relaxed);
             let (http, upgraded_client) = (answering.clone(), upgraded_client.clone());
             async move { Ok::<_, Infallible>(http.answer(request, upgraded_client).await) }.boxed()
         });
@@ -77,13 +84,25 @@ impl Http {
             // Keep the socket open when HTTP ends, because WebSocket may continue on it.
             connection.poll_without_shutdown(cx)
         });
-        if let Err(error) = served.await {
+        // Hyper's graceful shutdown would wait for the rest of an incomplete first header.
+        let is_unused = async {
+            after_stop(&stop).await;
+            !has_request.load(Ordering::Relaxed)
+        };
+        let served = tokio::select! {
+            served = served => served,
+            true = is_unused => return None,
+        };
+        if let Err(error) = served {
             tracing::debug!(peer = %http.peer, %error, "HTTP connection ended");
         }
         let parts = connection.into_parts();
         let socket = parts.io.into_inner();
         let Some(client) = upgraded.get() else {
-            close(socket).await;
+            tokio::select! {
+                () = close(socket) => {}
+                () = after_stop(&stop) => {}
+            }
             return None;
         };
         let now = Instant::now();
@@ -183,6 +202,11 @@ impl Http {
             Err("No access rule allows this address.\n")
         }
     }
+}
+
+async fn after_stop(stop: &CancellationToken) {
+    stop.cancelled().await;
+    sleep(STOP_TIMEOUT).await;
 }
 
 /// The path of a request for the log. It is cut off after `/invite/`, wherever that appears, to hide an invitation's token.
