@@ -116,6 +116,9 @@ pub async fn handshake(
     None
 }
 
+/// How long a shutdown waits for a client that has not logged in to disconnect.
+const STOP_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// The result of a successful negotiation.
 struct Negotiated {
     verified: VerifiedLogin,
@@ -472,7 +475,12 @@ impl<'a> Negotiation<'a> {
         self.parts.metrics.stream_error(&error);
         tracing::debug!(peer = %self.peer, %error, "stream ended before login");
         output.push_str(&stream::stream_error(&error));
-        self.connection.close(&output).await;
+        let closing = self.connection.close(&output);
+        if self.parts.stop.is_cancelled() {
+            let _ = tokio::time::timeout(STOP_TIMEOUT, closing).await;
+        } else {
+            closing.await;
+        }
     }
 
     /// Turns the connection into an authenticated stream, with the limits that apply after login.
