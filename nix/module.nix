@@ -183,10 +183,7 @@ in
         SupplementaryGroups = groups;
       };
     };
-    systemd.services.eider-backup = mkIf options.backup.enable {
-      description = "Backup of Eider";
-      inherit (backup) serviceConfig unitConfig;
-    };
+    systemd.services.eider-backup = mkIf options.backup.enable backup;
     systemd.timers.eider-backup = mkIf options.backup.enable {
       wantedBy = [ "timers.target" ];
       timerConfig = {

@@ -36,11 +36,15 @@ let
     keep = 1;
     uploads = true;
   };
+  toList = value: if builtins.isList value then value else [ value ];
   section =
-    name: keys: "[${name}]\n" + builtins.concatStringsSep "" (map (key: assign key [ keys.${key} ]) (builtins.attrNames keys));
+    name: keys:
+    "[${name}]\n" + builtins.concatStringsSep "" (map (key: assign key (toList keys.${key})) (builtins.attrNames keys));
 in
 {
-  "eider-backup.service" = section "Unit" backup.unitConfig + section "Service" backup.serviceConfig;
+  "eider-backup.service" =
+    section "Unit" (backup.unitConfig // { After = backup.after; Requisite = backup.requisite; })
+    + section "Service" backup.serviceConfig;
   "eider.toml" = sqlite.file;
   "local.toml" = local.file;
   "mistyped.toml" = mistyped.file;

@@ -135,6 +135,17 @@ in
     && lib.hasSuffix " backup --keep 3 /srv/备份" units.services.eider-backup.serviceConfig.ExecStart
     && (eider { }).systemd.timers == { }
     && !(eider { }).systemd.services ? eider-backup;
+  "the backup's unit can be extended" = accepts (machine [
+    {
+      services.eider.backup.enable = true;
+      systemd.services.eider-backup = {
+        after = [ "vpn.service" ];
+        requisite = [ "vpn.service" ];
+        preStart = "true";
+        unitConfig.RequiresMountsFor = [ "/srv" ];
+      };
+    }
+  ]);
   "a backup cannot include the files in a bucket" = refuses "files in a bucket" (eider {
     backup = { enable = true; uploads = true; };
     settings.uploads.bucket.name = "files";

@@ -13,6 +13,24 @@ let
   platform = {
     canExecute = _: true;
   };
+  # As in NixOS, only lists can be defined twice, and some options define keys of the unit themselves.
+  section = option (with types; attrsOf (either (listOf str) str)) { };
+  service =
+    { config, ... }:
+    {
+      options = lib.genAttrs [ "after" "reloadTriggers" "requisite" "restartTriggers" "wantedBy" "wants" ] (_: list types.str) // {
+        description = option types.str "";
+        path = list types.package;
+        preStart = option types.lines "";
+        serviceConfig = section;
+        unitConfig = section;
+      };
+      config = {
+        serviceConfig.ExecStartPre = lib.mkIf (config.preStart != "") [ "/pre-start" ];
+        unitConfig.After = lib.mkIf (config.after != [ ]) (toString config.after);
+        unitConfig.Requisite = lib.mkIf (config.requisite != [ ]) (toString config.requisite);
+      };
+    };
 in
 {
   options = {
@@ -72,14 +90,7 @@ in
     system.checks = list types.raw;
     systemd.package = option types.raw "/systemd";
     systemd.packages = list types.package;
-    systemd.services = named {
-      options = lib.genAttrs [ "after" "reloadTriggers" "restartTriggers" "wantedBy" "wants" ] (_: list types.str) // {
-        description = option types.str "";
-        path = list types.package;
-        serviceConfig = option (types.attrsOf types.anything) { };
-        unitConfig = option (types.attrsOf types.anything) { };
-      };
-    };
+    systemd.services = named service;
     systemd.timers = named {
       options = {
         timerConfig = option (types.attrsOf types.anything) { };
