@@ -2,9 +2,12 @@
   description = "Eider, an XMPP server";
 
   inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-26.05";
+  # Only for the checks of the template.
+  inputs.disko.url = "github:nix-community/disko";
+  inputs.disko.inputs.nixpkgs.follows = "nixpkgs";
 
   outputs =
-    { self, nixpkgs }:
+    { self, nixpkgs, disko }:
     let
       forSystems =
         make:
@@ -24,6 +27,13 @@
         image = (pkgsOf system).callPackage ./nix/image.nix { inherit eider; };
       });
 
+      overlays.default = final: prev: { eider = final.callPackage ./nix/package.nix { }; };
+
+      templates.default = {
+        path = ./nix/appliance;
+        description = "A whole NixOS machine that runs Eider";
+      };
+
       nixosModules.default =
         { lib, pkgs, ... }:
         {
@@ -33,7 +43,9 @@
         };
 
       checks = forSystems (
-        system: import ./nix/vm.nix { pkgs = pkgsOf system; module = self.nixosModules.default; }
+        system:
+        import ./nix/vm.nix { pkgs = pkgsOf system; module = self.nixosModules.default; }
+        // import ./nix/appliance-checks.nix { inherit system; inputs = { inherit disko nixpkgs; eider = self; }; }
       );
     };
 }

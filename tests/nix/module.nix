@@ -150,11 +150,12 @@ in
     backup = { enable = true; uploads = true; };
     settings.uploads.bucket.name = "files";
   });
-  "the manual's flake declares the inputs that it uses" =
+  "the manual's flake declares the inputs that it uses, and does not choose the machine's release" =
     let
       flake = import (builtins.toFile "flake.nix" (lib.findFirst (lib.hasInfix "outputs =") null blocks));
     in
-    lib.attrNames (lib.functionArgs flake.outputs) == lib.attrNames flake.inputs;
+    lib.attrNames (lib.functionArgs flake.outputs) == lib.attrNames flake.inputs
+    && builtins.match ".*[0-9].*" flake.inputs.nixpkgs.url == null;
 
   "a misspelt setting is refused" = refuses "retention_day" (eider { settings.archive.retention_day = 1; });
   "the build has the server check the settings, unless that is switched off" =

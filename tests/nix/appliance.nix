@@ -1,0 +1,47 @@
+# The template that `nix flake init` has written into `directory`, as far as it can be evaluated without nixpkgs and disko.
+{ directory, program }:
+let
+  inherit (builtins) all attrNames concatLists elem filter isList readFile split;
+  flake = import "${directory}/flake.nix";
+  configuration = import "${directory}/configuration.nix";
+  systemWith =
+    keys:
+    import "${directory}/system.nix" {
+      config = configuration // { users.users.root.openssh.authorizedKeys = { inherit keys; keyFiles = [ ]; }; };
+    };
+  accepts = keys: all (one: one.assertion) (systemWith keys).assertions;
+  system = systemWith [ ];
+  service = import ../../nix/service.nix {
+    inherit (configuration.networking) domain;
+    inherit (configuration.services.eider) administrator;
+    inherit (system.services.eider) settings;
+    acceptTerms = true;
+  };
+
+  guide = readFile ../../docs/deploy/nixos-appliance.md;
+  findAll = pattern: text: concatLists (filter isList (split pattern text));
+  commandsIn = findAll "(sudo -u eider [^\n]*)";
+  sorted = builtins.sort builtins.lessThan;
+in
+{
+  buildCheck = service.check program (builtins.toFile "eider.toml" service.file);
+  checks = {
+    "the template declares the inputs that it uses, and shares them with Eider" =
+      attrNames (builtins.functionArgs flake.outputs) == attrNames flake.inputs
+      && attrNames flake.inputs.eider.inputs == attrNames (import ../../flake.nix).inputs;
+    "the guide points it to this repository" = flake.inputs.eider.url == "git+file://${toString ../..}";
+    "its state version is its release" = findAll "nixos-(.*)" flake.inputs.nixpkgs.url == [ system.system.stateVersion ];
+    "the module accepts its settings" = all (one: one.assertion) service.assertions && service.warnings == [ ];
+    "the guide lists its TCP ports" =
+      map (ports: builtins.fromJSON "[${ports}]") (findAll "TCP [|] ([0-9, ]+)" guide) == [ (sorted ([ 22 ] ++ service.ports)) ];
+    "the commands at login are those of the guide" =
+      commandsIn system.users.motd != [ ] && all (command: elem command (commandsIn guide)) (commandsIn system.users.motd);
+    "it needs a public SSH key" =
+      accepts [ "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI0123456789012345678901234567890123456789+/0" ]
+      && all (keys: !accepts keys) [
+        configuration.users.users.root.openssh.authorizedKeys.keys
+        [ "ssh-ed25519 AAAA... you@laptop" ]
+        [ "~/.ssh/id_ed25519.pub" ]
+      ];
+  };
+}
