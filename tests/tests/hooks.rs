@@ -4,6 +4,7 @@ mod added;
 mod filters;
 mod notifications;
 mod programs;
+mod released;
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};

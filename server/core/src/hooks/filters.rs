@@ -7,6 +7,7 @@ use eider_config::{Hook, HookFallback, HookFilter};
 use eider_storage::HookEvent;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
 use eider_xmpp::payload::muc::entrants::{Entrant, entrants};
 use eider_xmpp::stanza::{Kind, Stanza};
 use serde::Deserialize;
@@ -124,6 +125,16 @@ impl Question {
     }
 }
 
+/// The entrants that filters are asked about. An owner who lists herself in a configuration form does not enter by that.
+fn filtered_entrants(from: &Jid, stanza: &Stanza) -> Vec<Entrant> {
+    let mut all = entrants(stanza);
+    let payload = stanza.children().next();
+    if stanza.kind() == Kind::Iq && payload.is_some_and(|query| query.ns == ns::MUC_OWNER) {
+        all.retain(|one| one.jid.as_ref().map(Jid::as_str) != Some(from.bare_str()));
+    }
+    all
+}
+
 impl Hooks {
     /// Whether any hook filters stanzas. This is one atomic read.
     pub fn filters_stanzas(&self) -> bool {
@@ -166,7 +177,10 @@ impl Hooks {
         };
         if self.wanting(filter_bit(HookFilter::RoomJoin)).is_some() && may_be_room() {
             // One more than the limit is enough for `ask` to refuse the stanza.
-            for Entrant { jid, nick } in entrants(stanza).into_iter().take(ENTRANTS_MAX + 1) {
+            for Entrant { jid, nick } in filtered_entrants(from, stanza)
+                .into_iter()
+                .take(ENTRANTS_MAX + 1)
+            {
                 // The user whom the sender adds or invites. `None` if the sender itself enters.
                 let added = jid.filter(|jid| jid.as_str() != from.bare_str());
                 // The stanza is left out, because it can contain the room's password.
@@ -176,7 +190,7 @@ impl Hooks {
                         by: added.as_ref().map(|_| from.to_string()),
                         room: to.bare_str().to_owned(),
                         nick: nick.clone(),
-                        address: address_for(hook).filter(|_| added.is_none()),
+                        address: address_for(hook),
                     })
                 });
             }

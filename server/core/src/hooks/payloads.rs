@@ -143,8 +143,9 @@ pub struct RoomJoinFilterData {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
     pub room: String,
+    /// Null if the request names none, as in an invitation.
     pub nick: Option<String>,
-    /// The IP address of a local client on one of the hook's hosts.
+    /// The IP address of the requester, if that is a local client on one of the hook's hosts.
     pub address: Option<String>,
 }
 
