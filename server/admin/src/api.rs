@@ -45,6 +45,9 @@ pub struct Success {
     /// The cluster members that did not answer. If there are any, the result is incomplete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent_members: Vec<String>,
+    /// The fields of the result that have been emptied, because the token lacks the scope for reading them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<String>,
 }
 
 /// The operations. Requests must have the extensions `Caller` and `Arc<Commands>`.

@@ -274,8 +274,7 @@ pub(crate) async fn run(
     }
     // The entry of a read was stored above. A change runs even if storing its entry fails.
     let is_stored = !changes || put(&**storage, &entry).await;
-    let declaration = request.declaration();
-    let may_read = caller.has_scope(&format!("{}:read", declaration.area));
+    let withheld = caller.withheld_fields(&request.declaration());
     let (sender, mut own) = mpsc::channel(REPLIES_WAITING);
     let (running, replies) = (&commands, &replies);
     // The sender is dropped with this future, which ends the loop below.
@@ -296,11 +295,10 @@ pub(crate) async fn run(
         return;
     };
     // The member that ran a forwarded request does not know its caller, so the result is filtered here.
-    // A caller without the read scope gets empty values (`withheld`) in the fields that it must not see.
     if let Reply::Done { result } = &mut last
-        && let Some(withheld) = declaration.withheld.filter(|_| !may_read)
+        && let Some(withheld) = withheld
     {
-        overwrite(result, withheld());
+        overwrite(result, withheld);
     }
     match &last {
         Reply::Failed { failure } => finish(&mut entry, Some(failure)),

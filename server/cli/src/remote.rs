@@ -13,7 +13,7 @@ use eider_admin::protocol::{Failure, Reply};
 use serde_json::Value;
 
 use self::connection::Connection;
-use crate::Global;
+use crate::{Global, output};
 
 /// The options that select a remote server.
 #[derive(Debug, Clone, Default, Args)]
@@ -104,6 +104,13 @@ impl Remote {
             }
             Some(Paging::Cursor) | None => {
                 let success = connection.call(endpoint, &arguments).await?;
+                if !success.withheld.is_empty() {
+                    output::warn(format!(
+                        "the result omits {}, because the token lacks the scope {}:read",
+                        success.withheld.join(", "),
+                        declaration.area
+                    ));
+                }
                 (success.result, success.silent_members)
             }
         };

@@ -273,3 +273,38 @@ async fn requests_need_an_own_name_an_own_origin_and_an_allowed_address() -> Res
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_result_names_the_fields_that_it_withholds() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    eider(&server, "user add anna@localhost").await?;
+    eider(
+        &server,
+        "room create team@conference.localhost --owner anna@localhost",
+    )
+    .await?;
+    let change = json!({ "room": "team@conference.localhost", "fields": [["roomname", "Team"]], "affiliations": [] });
+
+    let writer = server.token("writer --scope rooms:write").await?;
+    let answer = server
+        .api(&writer, "room-set", change.clone())
+        .await?
+        .json();
+    ensure!(answer["result"]["owners"] == json!([]), "{answer}");
+    ensure!(
+        answer["withheld"]
+            .as_array()
+            .is_some_and(|all| all.contains(&json!("owners"))),
+        "{answer}"
+    );
+
+    let reader = server
+        .token("reader --scope rooms:write,rooms:read")
+        .await?;
+    let answer = server.api(&reader, "room-set", change).await?.json();
+    ensure!(
+        answer["result"]["name"] == "Team" && answer.get("withheld").is_none(),
+        "{answer}"
+    );
+    Ok(())
+}

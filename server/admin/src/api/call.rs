@@ -165,7 +165,15 @@ impl Call {
 
     /// Runs the operation to its end.
     pub async fn run(&self, arguments: Arguments) -> Result<Success, Failure> {
-        let (mut replies, mut success) = (self.start(arguments)?, Success::default());
+        let mut replies = self.start(arguments)?;
+        let mut success = Success::default();
+        if let Some(Value::Object(fields)) = self
+            .caller
+            .withheld_fields(&self.endpoint.entry.declaration)
+        {
+            success.withheld = fields.keys().cloned().collect();
+        }
+
         while let Some(reply) = replies.recv().await {
             match reply {
                 Reply::Done { result } => return Ok(Success { result, ..success }),

@@ -7,6 +7,7 @@ use eider_config::Config;
 use eider_core::sessions::SessionHandle;
 use eider_net::access::{Policy, Subject};
 use eider_xmpp::jid::Jid;
+use serde_json::Value;
 
 use super::{Declaration, FrontEnd};
 use crate::protocol::{Failure, FailureKind};
@@ -128,6 +129,13 @@ impl Caller {
                 account, session, ..
             } => account.clone().unwrap_or_else(|| format!("link {session}")),
         }
+    }
+
+    /// The fields of an operation's result that it must not see, as an object with the empty values that it gets instead.
+    pub(crate) fn withheld_fields(&self, declaration: &Declaration) -> Option<Value> {
+        let fields = declaration.withheld?;
+        let may_read = self.has_scope(&format!("{}:read", declaration.area));
+        (!may_read).then(fields)
     }
 
     /// Whether it has a scope, such as `accounts:read`.
