@@ -27,6 +27,7 @@ pub(crate) mod services;
 mod sources;
 mod spam;
 pub(crate) mod system;
+mod tokens;
 pub(crate) mod uploads;
 pub(crate) mod web;
 
@@ -51,6 +52,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         file_proxy::KINDS,
         push::KINDS,
         hooks::KINDS,
+        tokens::KINDS,
         database::KINDS,
         health::KINDS,
         cluster::KINDS,

@@ -40,7 +40,7 @@ use crate::operations::{Caller, Context, Identity, Placement, Request, authorize
 use crate::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker};
 use crate::runtime::log::LogControl;
 use crate::runtime::reload::Reloader;
-use crate::{address, audit, server_admins};
+use crate::{address, audit, grant, server_admins};
 
 /// The parts of a running server that operations use.
 pub struct RunningServer {
@@ -249,9 +249,11 @@ impl Commands {
         // administrator's rights.
         let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
         let allowed = allowed.and_then(|()| text_limit::check(&request));
-        if let Err(failure) =
-            allowed.and_then(|()| server_admins::protect(&caller, &request, &config))
-        {
+        let mut allowed = allowed.and_then(|()| server_admins::protect(&caller, &request, &config));
+        if allowed.is_ok() {
+            allowed = grant::keep_creator_disabled(&caller, &request, &*self.storage).await;
+        }
+        if let Err(failure) = allowed {
             let failure = failure.before_running();
             // The caller may be gone.
             let _ = replies.send(Reply::Failed { failure }).await;

@@ -7,13 +7,15 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eider_config::Config;
 use eider_core::account::changes::Account;
-use eider_storage::{ApiToken, Creator, Timestamp};
+use eider_storage::{ApiToken, Creator, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::operations::invitations::served_host;
+use crate::operations::users::UserEnable;
 use crate::operations::{
-    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Context, FrontEnd, Identity, Limit, table,
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Context, FrontEnd, Identity, Limit,
+    Request, table,
 };
 use crate::protocol::{Failure, FailureKind};
 
@@ -87,16 +89,40 @@ impl Grant {
 /// The token from which the caller has its rights. A console session whose login link came from a token counts as that token.
 /// Otherwise a token could escape its expiry and its revocation through a link.
 pub(crate) async fn own_token(context: &Context) -> Result<Option<ApiToken>, Failure> {
+    token_of(&context.caller, context.storage()).await
+}
+
+async fn token_of(caller: &Caller, storage: &dyn Storage) -> Result<Option<ApiToken>, Failure> {
     let (Identity::Token { id, .. }
     | Identity::Console {
         token: Some(id), ..
-    }) = &context.caller.identity
+    }) = &caller.identity
     else {
         return Ok(None);
     };
-    let token = context.storage().token_get(id).await?;
+    let token = storage.token_get(id).await?;
     let revoked = || Failure::new(FailureKind::Unauthenticated, "your token has been revoked");
     token.map(Some).ok_or_else(revoked)
+}
+
+/// Refuses a request with which a token that cannot be paused would enable its own creator.
+pub(crate) async fn keep_creator_disabled(
+    caller: &Caller,
+    request: &Request,
+    storage: &dyn Storage,
+) -> Result<(), Failure> {
+    let Some(enable) = request.input::<UserEnable>().filter(|input| input.enabled) else {
+        return Ok(());
+    };
+    let Some(token) = token_of(caller, storage).await? else {
+        return Ok(());
+    };
+
+    if storage.token_disabled_creator(&token).await? == Some(enable.account) {
+        let what = "a token cannot enable the account that created it";
+        return Err(Failure::new(FailureKind::Forbidden, what).hint("ask another administrator"));
+    }
+    Ok(())
 }
 
 /// The caller, as the creator of a link or a hook. The operation must run on the member that received the request, because a

@@ -122,12 +122,17 @@ fn print_table(tokens: Vec<TokenInfo>) {
         } else {
             token.hosts.join(",")
         };
+        let created_by = if token.paused {
+            format!("{} (paused)", token.created_by)
+        } else {
+            token.created_by
+        };
         vec![
             token.name,
             token.scopes.join(","),
             hosts,
             token.expires,
-            token.created_by,
+            created_by,
         ]
     };
     let rows: Vec<_> = tokens.into_iter().map(row).collect();

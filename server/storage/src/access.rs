@@ -57,6 +57,8 @@ pub struct ApiToken {
     pub created_by: String,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
+    /// Whether it is refused while its creator is disabled. False if version 0.3 or older created it.
+    pub can_pause: bool,
 }
 
 #[async_trait]
@@ -66,8 +68,35 @@ pub trait AdminAccess: Sql {
 
     /// The token with this id, even if it has expired.
     async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
-        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = $1";
+        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at, can_pause FROM api_token WHERE id = $1";
         self.select(statement!(sql, id)).await?.first(read_token)
+    }
+
+    /// The account that created a token, directly or through other tokens, if that account is disabled. Names are enough to
+    /// find it, because a token is revoked when its creator is removed.
+    async fn token_disabled_creator(&self, token: &ApiToken) -> Result<Option<String>, Error> {
+        let mut creator = token.created_by.clone();
+        if creator.starts_with("token ") {
+            let sql = "WITH RECURSIVE creators (created_by) AS (
+                           SELECT created_by FROM api_token WHERE id = $1
+                           UNION SELECT t.created_by FROM api_token t JOIN creators c
+                               ON c.created_by LIKE 'token %' AND t.name = substr(c.created_by, 7))
+                       SELECT created_by FROM creators WHERE created_by NOT LIKE 'token %'";
+            let rows = self.select(statement!(sql, token.id.as_str())).await?;
+            creator = rows.first(|row| row.get::<String>(0))?.unwrap_or_default();
+        }
+        let Some((localpart, host)) = creator.split_once('@') else {
+            return Ok(None);
+        };
+
+        let sql = "SELECT 1 FROM account WHERE host = $1 AND localpart = $2 AND disabled <> 0";
+        let rows = self.select(statement!(sql, host, localpart)).await?;
+        Ok((!rows.is_empty()).then_some(creator))
+    }
+
+    /// Whether a token must be refused because its creator is disabled.
+    async fn token_is_paused(&self, token: &ApiToken) -> Result<bool, Error> {
+        Ok(token.can_pause && self.token_disabled_creator(token).await?.is_some())
     }
 
     /// At most `limit` tokens whose name comes after `after`, ordered by name. With `host`, only those for that host alone.
@@ -78,7 +107,7 @@ pub trait AdminAccess: Sql {
         limit: u32,
     ) -> Result<Vec<ApiToken>, Error> {
         let sql =
-            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
+            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at, can_pause FROM api_token
                    WHERE ($1 IS NULL OR hosts = $1) AND name > $2 ORDER BY name LIMIT $3";
         let rows = self.select(statement!(sql, host, after, limit)).await?;
         rows.all(read_token)
@@ -123,6 +152,7 @@ fn read_token(row: &Row) -> Result<ApiToken, Error> {
         created_by: row.get(4)?,
         created_at: row.get(5)?,
         expires_at: row.get(6)?,
+        can_pause: row.get::<i64>(7)? != 0,
     })
 }
 

@@ -90,6 +90,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("account", "missing_keys", "0"),
     ("account", "source_admin", "0"),
     ("account", "policy_exempt", "0"),
+    ("api_token", "can_pause", "0"),
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
     ("profile", "name_key", "NULL"),

@@ -176,7 +176,7 @@ async fn each_host_has_its_own_names_and_its_own_limit() -> Result<()> {
     // Fill the limit of 1,000 tokens for one.example. The columns are id, name, scopes, hosts, creator, creation and expiry.
     Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
-         INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0 FROM n",
+         INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0, 1 FROM n",
     )?;
     ensure!(
         server

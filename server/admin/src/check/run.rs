@@ -230,6 +230,7 @@ async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding>
         .map(|a| a.account.clone())
         .collect();
     findings.extend(database::check_accounts(&empty, &disabled));
+    findings.extend(super::tokens::check(server).await);
     // Without an answer, the server has just stopped, or is of an older version.
     let hosts = server.call(MechanismList { host: None }).await;
     findings.extend(hosts.iter().flatten().filter_map(logins::check_keys));

@@ -131,8 +131,10 @@ impl Request {
 
     /// A copy of the arguments, if this is a request for `O`.
     pub fn input<O: Operation>(&self) -> Option<O> {
-        let arguments = self.0.arguments().ok().filter(|_| self.is::<O>())?;
-        serde_json::from_value(arguments).ok()
+        if !self.is::<O>() {
+            return None;
+        }
+        serde_json::from_value(self.0.arguments().ok()?).ok()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Operations that give access to the HTTP API and the console: tokens and login links.
 
+use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use aws_lc_rs::rand::SystemRandom;
@@ -95,10 +96,15 @@ pub struct TokenInfo {
     pub created: String,
     /// When it expires.
     pub expires: String,
+    /// The account that created it, directly or through other tokens, if that account is disabled.
+    pub disabled_creator: Option<String>,
+    /// Whether it is refused until that account is enabled. A token from version 0.3 or older is never paused.
+    #[serde(default)]
+    pub paused: bool,
 }
 
 impl TokenInfo {
-    fn new(name: String, token: ApiToken) -> Self {
+    fn new(name: String, token: ApiToken, disabled_creator: Option<String>) -> Self {
         Self {
             name,
             scopes: token.scopes,
@@ -106,6 +112,8 @@ impl TokenInfo {
             created_by: token.created_by,
             created: date(token.created_at),
             expires: date(token.expires_at),
+            paused: token.can_pause && disabled_creator.is_some(),
+            disabled_creator,
         }
     }
 }
@@ -222,6 +230,18 @@ impl Operation for TokenAdd {
             Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
         let own = own_token(context).await?;
         let own_expiry = own.as_ref().map(|own| own.expires_at);
+        if let Some(own) = &own
+            && context
+                .storage()
+                .token_disabled_creator(own)
+                .await?
+                .is_some()
+        {
+            let what = "the new token would be paused, because the account that created your token is disabled";
+            return Err(Failure::new(FailureKind::Forbidden, what)
+                .hint("ask an administrator for a new token"));
+        }
+
         // Revoking a token also revokes those that name it here, so a console session that came from a token names that token.
         let created_by = own.map_or_else(|| caller.name(), |own| Creator::token(&own).name);
         let token = format!(
@@ -242,11 +262,12 @@ impl Operation for TokenAdd {
             created_by,
             created_at: now,
             expires_at: expiry(self.valid_seconds, own_expiry, now)?,
+            can_pause: true,
         };
         match context.storage().token_add(&record, total_max).await {
             Ok(()) => Ok(NewToken {
                 token,
-                info: TokenInfo::new(self.name, record),
+                info: TokenInfo::new(self.name, record, None),
             }),
             Err(Error::Conflict(_)) => Err(name_taken(&self.name)),
             Err(Error::Full(_)) => Err(too_many(TOTAL_MAX as usize)),
@@ -273,11 +294,20 @@ impl Operation for TokenList {
             .token_list(host.as_deref(), "", u32::MAX)
             .await?;
         let labels = namespace::labels(&names(&tokens));
-        let infos = labels.into_iter().zip(tokens);
-        let infos: Vec<_> = infos.map(|(name, one)| TokenInfo::new(name, one)).collect();
-        Ok(slice(infos, Some(after.as_str()), self.limit, |one| {
-            &one.name
-        }))
+        let labelled: Vec<(String, ApiToken)> = labels.into_iter().zip(tokens).collect();
+        let page = slice(labelled, Some(after.as_str()), self.limit, |one| &one.0);
+
+        let mut by_creator = HashMap::<String, Option<String>>::new();
+        let mut infos = Vec::new();
+        for (name, token) in page {
+            let disabled = match by_creator.get(&token.created_by) {
+                Some(known) => known.clone(),
+                None => context.storage().token_disabled_creator(&token).await?,
+            };
+            by_creator.insert(token.created_by.clone(), disabled.clone());
+            infos.push(TokenInfo::new(name, token, disabled));
+        }
+        Ok(infos)
     }
 }
 

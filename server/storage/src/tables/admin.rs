@@ -34,6 +34,7 @@ pub(super) const API_TOKEN: Table = Table {
         ("created_by", Text),
         ("created_at", Integer),
         ("expires_at", Integer),
+        ("can_pause", Integer),
     ],
 };
 

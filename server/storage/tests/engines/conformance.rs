@@ -227,6 +227,7 @@ macro_rules! conformance {
             hooks::events_wait_in_order, hooks::events_are_written_only_with_their_change,
             metric_history::rows_are_replaced_read_newest_first_and_expired,
             access::tokens_are_unique_limited_and_removed, access::logouts_stay_until_their_session_expires,
+            access::tokens_pause_while_their_first_creator_is_disabled,
             access::audit_entries_keep_their_first_outcome, access::grants_that_name_an_account_are_revoked,
             access::values_are_swapped_removed_and_erased_with_their_host,
             stored_hosts::hosts_change_only_from_their_version, stored_hosts::limits_of_a_host_hold_in_a_race,

@@ -15,7 +15,37 @@ pub fn token(name: &str, hosts: &[&str]) -> ApiToken {
         created_by: "system user".into(),
         created_at: at_second(0),
         expires_at: at_second(9),
+        can_pause: true,
     }
+}
+
+pub async fn tokens_pause_while_their_first_creator_is_disabled(bench: &mut Bench) {
+    let s = &bench.storage;
+    let root = account(s, "root").await;
+    let created_by = |name: &str, creator: &str| ApiToken {
+        created_by: creator.into(),
+        ..token(name, &[])
+    };
+    let old = ApiToken {
+        can_pause: false,
+        ..created_by("old", "root@example.org")
+    };
+    let child = created_by("child", "token old");
+    let grandchild = created_by("grandchild", "token child");
+    let other = token("other", &[]);
+    for token in [&old, &child, &grandchild, &other] {
+        s.token_add(token, 9).await.unwrap();
+        assert!(!s.token_is_paused(token).await.unwrap());
+    }
+
+    s.account_set_disabled(root, true, &[]).await.unwrap();
+    assert!(s.token_is_paused(&grandchild).await.unwrap());
+    assert!(!s.token_is_paused(&old).await.unwrap());
+    assert!(!s.token_is_paused(&other).await.unwrap());
+    assert_eq!(
+        s.token_disabled_creator(&old).await.unwrap().as_deref(),
+        Some("root@example.org")
+    );
 }
 
 pub fn entry(n: i64, host: Option<&str>) -> AuditEntry {

@@ -232,6 +232,7 @@ pub async fn a_link_is_deleted_with_its_creator(bench: &mut Bench) {
         created_by: "system user".into(),
         created_at: NOW,
         expires_at: at_second(60),
+        can_pause: true,
     };
     s.token_add(&token, 9).await.unwrap();
     for (id, creator) in [

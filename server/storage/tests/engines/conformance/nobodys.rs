@@ -49,6 +49,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("idempotency_sweep", "internal"),
     ("token_add", "administrators only"),
     ("token_get", "by the token's hash"),
+    ("token_disabled_creator", "administrators only"),
+    ("token_is_paused", "administrators only"),
     ("token_list", "administrators only"),
     ("token_remove", "administrators only"),
     ("logout_add", "internal"),
