@@ -105,7 +105,7 @@ section! {
         /// Maximum PEP nodes per account.
         #[option(counted_per_cluster)]
         pub pep_nodes: u32 = 500,
-        /// Maximum items per PEP node.
+        /// Maximum items per PEP node. The node with the read positions (XEP-0490) can always have 100,000.
         #[option(counted_per_cluster)]
         pub pep_items: u32 = 1_000,
         /// Maximum size of a PEP item.

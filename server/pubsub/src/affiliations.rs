@@ -181,7 +181,7 @@ impl Engine {
             ..node.config.clone()
         };
         let (service, bytes) = (call.service.as_str(), stored(&config));
-        let limits = retention(call, &config);
+        let limits = retention(call, &node.name, &config);
         let written = self.storage.pubsub_configure(
             service,
             node.id,

@@ -3,6 +3,7 @@
 //! The table in `config/fields.rs` lists every field. It is used to build and to parse the configuration form, to check the
 //! preconditions of a publication, and for the node's metadata.
 
+use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
 
 mod fields;
@@ -135,6 +136,18 @@ impl Amount {
             Amount::Max => service_max,
             Amount::Of(n) => n.min(service_max),
         }
+    }
+}
+
+/// The most items in one of an account's nodes. The read positions (XEP-0490) must far outnumber the entries of a conversation
+/// list, because a chat that loses its position becomes unread again.
+pub fn pep_items_max(node: &str, configured: u32) -> u32 {
+    const READ_POSITIONS_MAX: u32 = 100_000;
+
+    if node == ns::DISPLAYED {
+        configured.max(READ_POSITIONS_MAX)
+    } else {
+        configured
     }
 }
 

@@ -60,15 +60,7 @@ impl Engine {
             .pubsub_item_heads(service, &node.name, limit)
             .await?;
         if !request.ids.is_empty() {
-            let mut by_id: HashMap<String, PubsubItemHead> = heads
-                .into_iter()
-                .map(|head| (head.id.clone(), head))
-                .collect();
-            heads = request
-                .ids
-                .iter()
-                .filter_map(|id| by_id.remove(id))
-                .collect();
+            heads = with_ids(heads, &request.ids);
         }
         heads.retain(|item| !has_expired(&node, item.at, call.now));
         // If the extra head was found, even older items may exist. They count towards the index and total in the answer.
@@ -77,9 +69,16 @@ impl Engine {
             let count = self.storage.pubsub_item_count(node.id).await?;
             older_count = (count as usize).saturating_sub(heads.len());
         }
+
+        // Clients do not page through their read positions, so they get the newest if not all fit.
+        let wants_newest = newest_count.is_some() || node.name == ns::DISPLAYED;
         let page = requested.unwrap_or(Request {
             max: newest_count,
-            position: newest_count.map_or(Position::First, |_| Position::Last),
+            position: if wants_newest {
+                Position::Last
+            } else {
+                Position::First
+            },
             until: None,
         });
         let range = range_that_fits(&heads, &page)?;
@@ -135,6 +134,15 @@ fn range_that_fits(heads: &[PubsubItemHead], page: &Request) -> Result<Range<usi
     } else {
         range.start..range.start + count_within(sizes, MAX_ANSWER_BYTES).max(min_len)
     })
+}
+
+/// The heads with these ids, in that order.
+fn with_ids(heads: Vec<PubsubItemHead>, ids: &[String]) -> Vec<PubsubItemHead> {
+    let mut by_id: HashMap<_, _> = heads
+        .into_iter()
+        .map(|head| (head.id.clone(), head))
+        .collect();
+    ids.iter().filter_map(|id| by_id.remove(id)).collect()
 }
 
 /// The length of the longest prefix whose sum is within the limit.

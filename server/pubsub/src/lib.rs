@@ -31,7 +31,7 @@ mod subscriptions;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
+pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast, pep_items_max};
 pub use disco::{ACCOUNT_FEATURES, ACCOUNT_IDENTITY, SERVICE_FEATURES};
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;

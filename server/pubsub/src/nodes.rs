@@ -96,7 +96,7 @@ impl Engine {
         moves: &[PubsubMove],
     ) -> Result<(), Problem> {
         let (service, bytes) = (call.service.as_str(), stored(&node.config));
-        let (version, limits) = (node.version, retention(call, &node.config));
+        let (version, limits) = (node.version, retention(call, &node.name, &node.config));
         let extra = PubsubExtraChanges {
             notification,
             moves,

@@ -22,7 +22,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::pubsub::NewItem;
 
 use crate::access::Rights;
-use crate::config::{Amount, NodeConfig, NodeFull};
+use crate::config::{Amount, NodeConfig, NodeFull, pep_items_max};
 use crate::dispatch::{Node, checked_name, stored};
 use crate::fan_out::expiry;
 use crate::nodes::with_roster_owner;
@@ -223,7 +223,7 @@ impl Engine {
         let expiry = expiry(config, call.now).filter(|_| item.is_some());
         let notification = notification.clone().with_children(expiry);
         let queued = queued(call, config, Some(&notification));
-        let limits = retention(call, config);
+        let limits = retention(call, &node.name, config);
         // With no item to store, only queue the notification. `pubsub_notify` returns false if the node has been deleted.
         let Some(item) = item.filter(|_| limits.items > 0) else {
             if let Some(queued) = queued {
@@ -378,10 +378,15 @@ fn precondition(error: crate::config::Error) -> Problem {
 }
 
 /// The node's retention limits.
-pub(crate) fn retention(call: &Call<'_>, config: &NodeConfig) -> PubsubRetention {
+pub(crate) fn retention(call: &Call<'_>, node: &str, config: &NodeConfig) -> PubsubRetention {
+    let mut items_max = call.authority.limits.max_items;
+    if !call.authority.is_standalone() {
+        items_max = pep_items_max(node, items_max);
+    }
+
     PubsubRetention {
         items: if config.persist_items {
-            config.max_items.or_max(call.authority.limits.max_items)
+            config.max_items.or_max(items_max)
         } else {
             0
         },

@@ -13,7 +13,7 @@
 use bytes::Bytes;
 use eider_config::Limits;
 use eider_import::record::{Item, Node};
-use eider_pubsub::{AccessModel, Amount, NodeConfig};
+use eider_pubsub::{AccessModel, Amount, NodeConfig, pep_items_max};
 use eider_storage::{
     Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
     PubsubRetention, Storage, Timestamp,
@@ -158,9 +158,12 @@ fn config_of(node: &PubsubNode) -> NodeConfig {
 }
 
 /// How many items a node keeps, and for how long. A node that does not persist items keeps 0.
-fn retention(config: &NodeConfig, limits: &Limits) -> PubsubRetention {
+fn retention(node: &str, config: &NodeConfig, limits: &Limits) -> PubsubRetention {
     PubsubRetention {
-        items: u32::from(config.persist_items) * config.max_items.or_max(limits.pep_items),
+        items: u32::from(config.persist_items)
+            * config
+                .max_items
+                .or_max(pep_items_max(node, limits.pep_items)),
         seconds: match config.item_expire {
             Amount::Max => None,
             Amount::Of(seconds) => Some(seconds),
@@ -220,7 +223,7 @@ async fn put_node(
     };
     let node = find_or_create_node(storage, limits, service, name, text).await?;
     if node.config != text.as_bytes() {
-        let keep = retention(&super::merge::decode(text)?, limits);
+        let keep = retention(name, &super::merge::decode(text)?, limits);
         let none = PubsubExtraChanges::default();
         storage
             .pubsub_configure(service, node.id, text.as_bytes(), node.version, keep, none)
@@ -244,7 +247,7 @@ async fn publish(
     };
     let node = find_or_create_node(storage, limits, service, name, &encode(&owner_only)).await?;
     let conditions = PublishConditions {
-        retention: retention(&config_of(&node), limits),
+        retention: retention(name, &config_of(&node), limits),
         version: node.version,
         service_bytes: limits.pep_bytes,
         replaces_others: true,
