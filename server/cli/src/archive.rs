@@ -117,6 +117,11 @@ async fn inbox(
             "no conversations",
         );
     }
+    if page.truncated {
+        output::warn(
+            "the least recent conversations are left out, because the account has more than a list holds",
+        );
+    }
     if page.incomplete {
         output::warn(format_args!(
             "the list is incomplete, because an archive database is unavailable"

@@ -14,6 +14,7 @@
 mod cache;
 mod change;
 mod entry;
+mod recent_rooms;
 mod scan;
 mod state;
 mod update;
@@ -53,6 +54,8 @@ pub struct Listed<T> {
     pub items: Vec<T>,
     /// Whether an archive database was needed but unavailable. Items may then be missing, and unread counts wrong.
     pub is_incomplete: bool,
+    /// Whether the least recent conversations are left out, because there are more than a list holds.
+    pub is_truncated: bool,
 }
 
 /// Computes conversation lists. It works on any member of a cluster.
@@ -106,9 +109,16 @@ impl Conversations {
         Box::pin(async move {
             let jid = account.bare().as_str();
             let stored = self.storage.conversation_cache(account.id).await?;
-            let cache = stored.as_deref().and_then(Cache::decode);
-            let rooms = self.rooms(config, account, states).await?;
-            let mut update = Update::new(self, account.id, jid, cache.unwrap_or_default());
+            let cache = stored
+                .as_deref()
+                .and_then(Cache::decode)
+                .unwrap_or_default();
+            let memberships = recent_rooms::read(&*self.storage, jid, &cache).await?;
+            let rooms = self
+                .rooms(config, account, states, memberships.items)
+                .await?;
+
+            let mut update = Update::new(self, account.id, jid, cache);
             update.run(&rooms).await?;
             if update.is_worth_storing() {
                 let list = update.cache.encode();
@@ -150,6 +160,7 @@ impl Conversations {
             Ok(Listed {
                 items,
                 is_incomplete: update.is_incomplete,
+                is_truncated: cache.is_truncated || memberships.is_truncated,
             })
         })
     }
@@ -160,13 +171,9 @@ impl Conversations {
         config: &Config,
         account: &CachedAccount,
         states: &States,
+        memberships: Vec<RoomMembership>,
     ) -> Result<Vec<Room>, Error> {
         let jid = account.bare();
-        // Read them from the first address on, whether or not the account has subscribed to them.
-        let memberships = self
-            .storage
-            .room_memberships(jid.as_str(), false, "", ROOMS_MAX)
-            .await?;
         if memberships.is_empty() {
             return Ok(Vec::new());
         }
@@ -221,6 +228,7 @@ impl Conversations {
             let mut messages = Listed {
                 items: Vec::new(),
                 is_incomplete: false,
+                is_truncated: false,
             };
             let mut bytes = 0;
             for batch in windows.chunks(WINDOWS_MAX) {

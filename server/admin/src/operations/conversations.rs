@@ -132,6 +132,7 @@ impl Operation for ConversationList {
             unread,
             next,
             incomplete: listed.is_incomplete || latest.is_incomplete,
+            truncated: listed.is_truncated,
         })
     }
 }
@@ -215,6 +216,9 @@ pub struct ConversationPage {
     /// Whether an archive database is unavailable, so that older conversations may be missing and unread counts wrong.
     #[serde(default)]
     pub incomplete: bool,
+    /// Whether the least recent conversations are left out of all pages and of `unread`, because the account has too many.
+    #[serde(default)]
+    pub truncated: bool,
 }
 
 /// A chat or a room, with its latest message.

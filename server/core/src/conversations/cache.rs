@@ -11,7 +11,7 @@ use foldhash::fast::FixedState;
 use serde::{Deserialize, Serialize};
 
 use super::UNREAD_MAX;
-use super::update::Room;
+use super::update::{CHATS_MAX, Room};
 
 /// The first byte of the stored form. A list in another format is computed again.
 const FORMAT: u8 = 2;
@@ -135,14 +135,44 @@ pub(super) struct Cache {
     pub chats: HashMap<String, Summary>,
     /// Rooms, by id, because a room's address can be reused.
     pub rooms: HashMap<i64, (SummarisedState, Summary)>,
+    /// Whether the least recent chats are left out. It is stored as a final byte, which version 0.3 ignores.
+    #[serde(skip)]
+    pub is_truncated: bool,
 }
 
 impl Cache {
     pub fn decode(bytes: &[u8]) -> Option<Cache> {
-        postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
+        let (mut cache, rest) =
+            postcard::take_from_bytes::<Cache>(bytes.strip_prefix(&[FORMAT])?).ok()?;
+        cache.is_truncated = match rest.first() {
+            Some(flag) => *flag != 0,
+            None => cache.chats.len() >= CHATS_MAX,
+        };
+        Some(cache)
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths")
+        let mut bytes = postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths");
+        bytes.push(u8::from(self.is_truncated));
+        bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn truncation_is_stored_in_a_byte_that_older_versions_ignore() {
+        let cache = Cache {
+            is_truncated: true,
+            ..Cache::default()
+        };
+        let mut bytes = cache.encode();
+        assert!(Cache::decode(&bytes).unwrap().is_truncated);
+        assert!(postcard::from_bytes::<Cache>(&bytes[1..]).is_ok());
+
+        bytes.pop();
+        assert!(!Cache::decode(&bytes).unwrap().is_truncated);
     }
 }

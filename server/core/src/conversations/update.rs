@@ -24,7 +24,7 @@ use super::scan::Scan;
 use super::{Conversations, WINDOWS_MAX};
 
 /// The number of newest chats that a list keeps when it is computed, or has grown to twice this size.
-const CHATS_MAX: usize = 10_000;
+pub(super) const CHATS_MAX: usize = 10_000;
 /// The most rows that one storage call reads.
 const BATCH_ROWS: u32 = 1_000;
 /// With this many pages of new rows or more, all chats are checked instead.
@@ -196,6 +196,7 @@ impl<'a> Update<'a> {
     async fn all_peers(&mut self) -> Result<HashSet<String>, Error> {
         let storage = &*self.service.storage;
         let (mut peers, mut after) = (Vec::new(), Some(String::new()));
+        self.cache.is_truncated = false;
         while let Some(last) = after {
             let page = match storage.archive_peers(self.account, &last, BATCH_ROWS).await {
                 Err(Error::Unavailable(_)) => {
@@ -212,6 +213,7 @@ impl<'a> Update<'a> {
                 .map(|(with, _)| with.clone());
             peers.extend(page);
             peers.sort_by_key(|(_, at)| -at.0);
+            self.cache.is_truncated |= peers.len() > CHATS_MAX;
             peers.truncate(CHATS_MAX);
         }
         Ok(peers.into_iter().map(|(with, _)| with).collect())
