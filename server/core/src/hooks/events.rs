@@ -4,6 +4,7 @@
 //! was created at run time, and its *tenant* is the host for which it was added. A hook with a `jid` gets each event as a chat
 //! message, called a *copy*. `wanting` returns the hooks' shared state only if some hook wants one of the given kinds of event.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -11,7 +12,9 @@ use eider_base::random;
 use eider_base::text::is_printable;
 use eider_config::{Config, HookEventKind};
 use eider_storage::{Error, HookEvent, Report, Storage, Transfer};
+use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::retraction;
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
 use serde_json::{Value, json};
@@ -82,6 +85,30 @@ fn xml_of(stanza: &Stanza) -> String {
     xml
 }
 
+/// The URL of each attached file. Clients often name one file in both formats.
+fn attachments(message: &Stanza) -> Vec<String> {
+    let mut urls: Vec<String> = Vec::new();
+    for child in message.children() {
+        if child.is("x", ns::OOB) {
+            urls.extend(child.element().child_text("url", ns::OOB));
+        } else if child.is("file-sharing", ns::FILE_SHARING) {
+            urls.extend(first_source(&child.element()));
+        }
+    }
+
+    let mut seen = HashSet::new();
+    urls.retain(|url| seen.insert(url.clone()));
+    urls
+}
+
+fn first_source(sharing: &Element) -> Option<String> {
+    let sources = sharing.child("sources", ns::FILE_SHARING)?;
+    sources
+        .children()
+        .find_map(|source| source.attr("target"))
+        .map(str::to_owned)
+}
+
 pub(super) fn describe(message: &Stanza) -> MessageFields {
     MessageFields {
         from: message.from().map(Jid::to_string).unwrap_or_default(),
@@ -93,6 +120,11 @@ pub(super) fn describe(message: &Stanza) -> MessageFields {
             .to_owned(),
         id: message.id().as_deref().map(str::to_owned),
         body: text_of(message, "body"),
+        replace: message
+            .child("replace", ns::CORRECTION)
+            .and_then(|edit| edit.attr("id").map(str::to_owned)),
+        retract: retraction::target(message),
+        attachments: attachments(message),
         stanza: xml_of(message),
     }
 }
@@ -392,4 +424,32 @@ pub async fn transfer_events(
         data,
     )
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fields(children: &str) -> Value {
+        let message = Stanza::parse_stored(format!("<message>{children}</message>").into());
+        json!(describe(&message.unwrap()))
+    }
+
+    #[test]
+    fn edits_retractions_and_files_are_named() {
+        let edit = fields("<replace xmlns='urn:xmpp:message-correct:0' id='1'/>");
+        assert_eq!(edit["replace"], "1");
+        let retraction = fields("<retract xmlns='urn:xmpp:message-retract:1' id='2'/>");
+        assert_eq!(retraction["retract"], "2");
+
+        let shared = "<file-sharing xmlns='urn:xmpp:sfs:0'><sources>\
+            <url-data xmlns='http://jabber.org/protocol/url-data' target='https://a.example/1'/></sources></file-sharing>";
+        let linked = "<x xmlns='jabber:x:oob'><url>https://a.example/1</url></x>";
+        for children in [shared, linked, format!("{shared}{linked}").as_str()] {
+            assert_eq!(
+                fields(children)["attachments"],
+                json!(["https://a.example/1"])
+            );
+        }
+    }
 }

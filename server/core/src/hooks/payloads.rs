@@ -24,6 +24,15 @@ pub struct MessageFields {
     /// The `id` attribute, which the sender chooses.
     pub id: Option<String>,
     pub body: Option<String>,
+    /// The `id` of the message that this one edits (XEP-0308).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace: Option<String>,
+    /// The id of the message that this one retracts (XEP-0424).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retract: Option<String>,
+    /// The URLs of attached files, as the sender gave them (XEP-0066, XEP-0447).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attachments: Vec<String>,
     /// The whole stanza as XML.
     pub stanza: String,
 }
