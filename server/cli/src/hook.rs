@@ -154,7 +154,7 @@ fn list(hooks: &[HookInfo]) {
             hook.name.clone(),
             hook.target.clone(),
             if hook.hosts.is_empty() {
-                "all".to_owned()
+                hook.account.as_deref().unwrap_or("all").to_owned()
             } else {
                 hook.hosts.join(",")
             },

@@ -46,6 +46,7 @@ impl Config {
         for hook in &mut self.hooks {
             hook.hosts.iter_mut().for_each(domain);
             hook.jid.iter_mut().for_each(account);
+            hook.account.iter_mut().for_each(account);
         }
         for service in &mut self.push.services {
             service.hosts.iter_mut().for_each(domain);

@@ -28,6 +28,9 @@ section! {
         pub on_failure: Option<HookFallback> = None,
         /// Limits the hook to events that concern these hosts. If empty, it gets those of all hosts and of the server itself.
         pub hosts: Vec<String> = Vec::new(),
+        /// Makes the hook a bot: it gets only the messages to this bare JID, in order per sender, and they are not stored for
+        /// offline delivery. Its only event must be "message".
+        pub account: Option<String> = None,
         /// An `http` or `https` URL that gets each event as a POST request. Requires `secret`.
         pub url: Option<String> = None,
         /// The key that signs requests to `url`: `whsec_` followed by 24 to 64 random bytes in Base64.
@@ -156,6 +159,21 @@ impl Hook {
         self.hosts.is_empty() || self.hosts.iter().any(|own| hosts.contains(&own.as_str()))
     }
 
+    fn account_fault(&self) -> Option<&'static str> {
+        let account = BareJid::parse(self.account.as_deref()?);
+        if !account.is_ok_and(|jid| jid.localpart().is_some()) {
+            return Some("must be an account, for example bot@example.org");
+        }
+
+        let is_valid = self.events == [HookEventKind::Message]
+            && self.filters.is_empty()
+            && self.hosts.is_empty()
+            && self.jid.is_none();
+        (!is_valid).then_some(
+            "requires events = [\"message\"], and cannot be combined with filters, hosts or jid",
+        )
+    }
+
     /// Each invalid option with the reason. The hosts are not checked.
     pub fn faults(&self) -> Vec<(String, String)> {
         let targets = [
@@ -213,7 +231,19 @@ impl Hook {
         if let Some(what) = self.url.as_deref().and_then(url_fault) {
             faults.push(("url".to_owned(), what.to_owned()));
         }
+        if let Some(what) = self.account_fault() {
+            faults.push(("account".to_owned(), what.to_owned()));
+        }
         faults
+    }
+}
+
+impl Config {
+    /// Whether a hook receives this account's messages in place of offline delivery.
+    pub fn is_bot(&self, account: &str) -> bool {
+        self.hooks
+            .iter()
+            .any(|hook| hook.account.as_deref() == Some(account))
     }
 }
 
@@ -263,6 +293,14 @@ mod tests {
                 "secret",
             ),
             ("events = ['login']\njid = 'a@b/c'", "jid"),
+            (
+                "events = ['message']\ncommand = ['x']\naccount = 'b'",
+                "account",
+            ),
+            (
+                "events = ['login']\ncommand = ['x']\naccount = 'a@b'",
+                "account",
+            ),
         ] {
             assert_eq!(faulty_keys(options), [key], "{options}");
         }

@@ -275,3 +275,26 @@ async fn a_slow_or_refused_event_holds_up_only_its_own_account() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_bot_gets_only_its_own_messages_in_order_per_sender() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let server =
+        start(&hook.section("bot", "events = ['message']\naccount = 'Bot@localhost'")).await?;
+    server.add_accounts(&["bot".to_owned()], PASSWORD).await?;
+    let mut anna = online(&server, "anna").await?;
+    let mut bert = online(&server, "bert").await?;
+
+    run(&server, "send anna@localhost own --from bot@localhost", "").await?;
+    say(&mut anna, "bert@localhost", "private").await?;
+    say(&mut anna, "bot@localhost", "first").await?;
+    say(&mut anna, "bot@localhost", "second").await?;
+    anna.barrier().await?;
+    let slow = hook.call().await?;
+
+    say(&mut bert, "bot@localhost", "meanwhile").await?;
+    ensure!(hook.call().await?.answer(200, "")["data"]["body"] == "meanwhile");
+    ensure!(slow.answer(200, "")["data"]["body"] == "first");
+    ensure!(hook.call().await?.answer(200, "")["data"]["body"] == "second");
+    Ok(())
+}

@@ -182,6 +182,11 @@ impl Hooks {
         let all = running.iter().map(|running| &running.definition);
         let wanting = all.filter(|own| {
             let hook = &own.hook;
+            if let Some(bot) = &hook.account {
+                // A bot that answered its own message, or the copy of an event, would never stop.
+                return bot == to.bare_str() && bot != from.bare_str() && !is_copy;
+            }
+
             let is_wanted = hook.events.contains(&Message)
                 || (is_offline && hook.events.contains(&OfflineMessage));
             // To prevent loops, a hook with a `jid` gets neither another server's copies nor the messages of a hook's JID.
@@ -189,14 +194,22 @@ impl Hooks {
                 && hook.covers(&hosts)
                 && (hook.jid.is_none() || !(is_copy || may_loop(own, &running, &[from, to])))
         });
-        event_per_hook(wanting, || {
+        let wanting: Vec<&Definition> = wanting.collect();
+
+        let mut events = event_per_hook(wanting.iter().copied(), || {
             let data = MessageData {
                 message: describe(stanza),
                 stanza_id: None,
                 offline: is_offline,
             };
             event(Message.as_str(), to.bare_str(), json!(data))
-        })
+        });
+        for (event, own) in events.iter_mut().zip(wanting) {
+            if own.hook.account.is_some() {
+                from.bare_str().clone_into(&mut event.subject);
+            }
+        }
+        events
     }
 
     /// Like [`Hooks::message`], for a message that `sender` has sent to the occupants of a room.

@@ -29,7 +29,7 @@ use super::target::Target;
 use crate::peers::payload::HookState;
 
 /// The most calls to one hook that are in progress at once. Further calls wait, within their timeout.
-const CALLS_MAX: usize = 256;
+pub(super) const CALLS_MAX: usize = 256;
 
 /// Everything that determines how a hook runs. If it changes, the hook is restarted.
 #[derive(Debug, Clone, PartialEq)]
@@ -50,7 +50,11 @@ impl Definition {
     pub(super) fn all(config: &Config, added: &[Added]) -> Vec<Definition> {
         let configured = config.hooks.iter().map(|hook| Definition {
             hook: hook.clone(),
-            queue: hook.name.clone(),
+            // A bot must not get the events that were stored for this name under another configuration, or by an older member.
+            queue: match &hook.account {
+                Some(account) => format!("{}/{account}", hook.name),
+                None => hook.name.clone(),
+            },
             limits: None,
             created_by: None,
             paused: None,

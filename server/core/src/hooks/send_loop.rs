@@ -23,7 +23,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::MissedTickBehavior;
 
 use super::retry_queues::{Batch, Schedule, Sent};
-use super::running::Outcome;
+use super::running::{CALLS_MAX, Outcome};
 use super::{Running, Shared};
 
 /// The most events that are listed at once.
@@ -166,7 +166,11 @@ impl Progress {
 
 /// Delivers the events of one queue until it is cancelled.
 pub(super) async fn run(shared: Arc<Shared>, hook: Arc<Running>, queue: Queue) {
-    let senders = Semaphore::new(SUBJECTS_AT_ONCE);
+    // A bot may hold each request until it has answered the user.
+    let senders = match hook.definition.hook.account {
+        Some(_) => Semaphore::new(CALLS_MAX),
+        None => Semaphore::new(SUBJECTS_AT_ONCE),
+    };
     let delivery = Arc::new(Delivery {
         shared,
         hook: hook.clone(),

@@ -47,6 +47,8 @@ pub struct HookInfo {
     pub target: String,
     /// The hosts whose events it gets. If empty, it gets all events.
     pub hosts: Vec<String>,
+    /// The account whose incoming messages are its only events, if it is a bot.
+    pub account: Option<String>,
     /// The events of which it is notified.
     pub events: Vec<HookEventKind>,
     /// The actions that it filters.
@@ -173,6 +175,7 @@ fn info(
         paused: running.definition.paused.map(|lapse| lapse.to_string()),
         target: target.unwrap_or_default(),
         hosts: hook.hosts.clone(),
+        account: hook.account.clone(),
         events: hook.events.clone(),
         filters: hook.filters.clone(),
         on_failure: hook.on_failure,
