@@ -3,6 +3,7 @@
 //! Each kind of finding is declared once, and docs/reference/findings.md is generated from the same declarations.
 
 pub(crate) mod acme;
+mod backlogs;
 mod browser;
 pub(crate) mod calls;
 pub(crate) mod certificates;
@@ -44,6 +45,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         logins::KINDS,
         sources::KINDS,
         spam::KINDS,
+        backlogs::KINDS,
         dns::KINDS,
         services::KINDS,
         web::KINDS,

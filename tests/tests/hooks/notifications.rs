@@ -277,6 +277,24 @@ async fn a_slow_or_refused_event_holds_up_only_its_own_account() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_full_backlog_of_an_account_without_a_hook_is_reported() -> Result<()> {
+    let server = start("limits.offline_archived_messages = 1").await?;
+    let mut anna = online(&server, "anna").await?;
+    say(&mut anna, "bert@localhost", "stored").await?;
+    say(&mut anna, "bert@localhost", "refused").await?;
+    anna.until(|node| node.attr("id") == Some("refused"))
+        .await?;
+
+    let findings = format!("{:?}", server.json_rows(&["check", "--no-dns"])?);
+    ensure!(
+        findings.contains("backlog of bert@localhost is full")
+            && !findings.contains("backlog of anna"),
+        "{findings}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_bot_gets_only_its_own_messages_in_order_per_sender() -> Result<()> {
     let mut hook = Webhook::start().await?;
     let server =

@@ -136,16 +136,23 @@ async fn service_findings(
     check: &Options<'_>,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let mut others = Vec::new();
     if config.cluster.is_on() {
         // Without an answer, the server has just stopped or uses another configuration. Other checks report both. With
         // `seen_here` off, the status includes the details that only the Raft leader knows.
         if let Ok(status) = server.call(ClusterShow { seen_here: false }).await {
             findings.extend(cluster::check(&status).await);
+            let up = status
+                .members
+                .iter()
+                .filter(|one| one.up && one.member != status.member);
+            others.extend(up.map(|one| one.member.clone()));
         }
     }
     if config.calls.is_on() {
         findings.extend(call_findings(server, config, check).await);
     }
+    findings.extend(super::backlogs::check(server, others).await);
     findings.extend(super::spam::check(server, config).await);
     let (host, after, limit) = (None, None, None);
     // Without an answer, the server has just stopped, or is of an older version.

@@ -16,7 +16,10 @@ use crate::check::{FindingInfo, configuration};
 use crate::commands::Commands;
 use crate::protocol::{Failure, FailureKind};
 
-pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<Check>()];
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<Check>(), Entry::of::<FullBacklogs>()];
+
+/// The most full backlogs that one member reports.
+const BACKLOGS_MAX: usize = 20;
 
 /// The time for a check, including the wait for an earlier one.
 const TIME_LIMIT: Duration = Duration::from_secs(60);
@@ -32,6 +35,30 @@ inputs! {
         /// Skips the checks that need DNS.
         #[serde(default)]
         pub no_dns: bool,
+    }
+
+    /// Lists accounts for which a member has refused a message, because their offline backlog is full.
+    pub struct FullBacklogs {
+        /// The id of the cluster member; by default, the one that receives the request.
+        pub member: Option<String>,
+    }
+}
+
+impl Operation for FullBacklogs {
+    type Output = Vec<String>;
+    const DECLARATION: Declaration = Declaration::reads("server", "full-backlogs")
+        .on(Placement::Member)
+        .control_socket_only();
+
+    fn place(&self, _: &Config) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let live = context.member(self.member.as_deref())?;
+        let mut accounts = live.accounts.cache.full_backlogs(BACKLOGS_MAX);
+        accounts.retain(|account| !context.config.is_bot(account));
+        Ok(accounts)
     }
 }
 

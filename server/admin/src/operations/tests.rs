@@ -142,6 +142,7 @@ transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.e
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
 upload-slot {"request":"upload-slot","host":"one.example"}
+full-backlogs {"request":"full-backlogs"}
 cluster-status {"request":"cluster","seen_here":true}
 cluster-remove {"request":"cluster-remove","member":"1"}
 cluster-pin {"request":"cluster-pin","name":"a@localhost","member":"1"}
@@ -288,6 +289,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "import-file",
             "import-compare",
             "upload-slot",
+            "full-backlogs",
             "cluster-recover",
             "cluster-save",
             "server-stop"

@@ -51,6 +51,8 @@ struct BacklogSize {
     total: Option<(DebtTotals, Instant)>,
     /// Messages that are submitted but not yet committed.
     submitted: DebtTotals,
+    /// Whether a message has been refused since the account last received its messages.
+    has_refused: bool,
 }
 
 /// The offline limit for either archived or unarchived messages.
@@ -65,13 +67,18 @@ pub struct OfflineLimit {
 impl Owed {
     /// Whether one more message fits within the limit. `None` if the total must be read first.
     pub fn has_room(&self, bytes: u64, limit: &OfflineLimit, now: Instant) -> Option<bool> {
-        let count = self.count.lock();
+        let mut count = self.count.lock();
         let (total, read_at) = count.total.as_ref()?;
         let (total, submitted) = (total.of(limit.archived), count.submitted.of(limit.archived));
         let has_room = total.rows + submitted.rows < limit.rows_max
             && total.bytes + submitted.bytes + bytes <= limit.bytes_max;
         // Acknowledgements are not subtracted, so the total can be too high. Only a recent one may refuse a message.
-        (has_room || now < *read_at + FULL_BACKLOG_TTL).then_some(has_room)
+        if !has_room && now >= *read_at + FULL_BACKLOG_TTL {
+            return None;
+        }
+
+        count.has_refused |= !has_room;
+        Some(has_room)
     }
 
     fn is_fresh(&self, now: Instant) -> bool {
@@ -88,11 +95,14 @@ impl Owed {
     /// Resets the total to zero because everything was acknowledged, even if that is not stored yet.
     pub fn settle(&self, now: Instant) {
         self.set_total(DebtTotals::default(), now);
+        self.count.lock().has_refused = false;
     }
 
     /// Discards the total because the account is receiving its messages, and it is unknown how many will remain.
     pub fn forget(&self) {
-        self.count.lock().total = None;
+        let mut count = self.count.lock();
+        count.total = None;
+        count.has_refused = false;
     }
 }
 
@@ -435,6 +445,15 @@ impl AccountCache {
             cached.owed.set_total(total, Instant::now());
         }
         Ok(())
+    }
+
+    /// Up to `limit` cached accounts whose offline backlog has refused a message on this member.
+    pub fn full_backlogs(&self, limit: usize) -> Vec<String> {
+        let accounts = self.cache.iter().filter_map(|(_, account)| account);
+        let full = accounts.filter(|account| account.owed.count.lock().has_refused);
+        full.take(limit)
+            .map(|account| account.bare.to_string())
+            .collect()
     }
 
     /// Invalidates an account that has changed. Other members do so too, because their rooms and services also read it.
