@@ -33,7 +33,7 @@ const CONFIG: &str = "
 
 /// Operations that the API offers, but that have no command of their own.
 const WITHOUT_COMMAND: &str = "announce conversation-set database disabled-users mechanism-list motd-set notice-show online-users \
-    room-moderate user-count user-find user-presence welcome-set";
+    room-moderate upload-create user-count user-find user-presence welcome-set";
 
 /// A server, and the calls to make.
 struct Bench {

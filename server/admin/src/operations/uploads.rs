@@ -8,11 +8,14 @@ use eider_storage::{Storage, Upload};
 use eider_uploads::store;
 use eider_uploads::store::Files;
 use eider_xep::upload;
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
 use eider_xmpp::payload::upload::{Purpose, SlotRequest};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::accounts::date;
+use crate::acting;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
 
@@ -25,6 +28,7 @@ const OWNERS_TRIED: u32 = 10;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadSlot>(),
+    Entry::of::<UploadCreate>(),
     Entry::of::<UploadList>(),
     Entry::of::<UploadDelete>(),
 ];
@@ -34,6 +38,18 @@ inputs! {
     pub struct UploadSlot {
         /// The host to test.
         pub host: String,
+    }
+
+    /// Issues an upload slot for an account, within its quota. Send the file to `put` with a PUT request, and share `get`.
+    pub struct UploadCreate {
+        /// The account's bare JID.
+        pub account: String,
+        /// The file's name.
+        pub name: String,
+        /// Its exact size.
+        pub bytes: u64,
+        /// Its media type, for example `image/png`.
+        pub content_type: Option<String>,
     }
 
     /// Lists an account's files in the order of their ids.
@@ -65,6 +81,62 @@ impl Operation for UploadSlot {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let files = context.live()?.files.as_ref();
         issue_test_slot(context.storage(), files, &context.config, &self.host).await
+    }
+}
+
+impl UploadCreate {
+    /// Validates the arguments by the rules for a client's request.
+    fn slot_request(&self) -> Result<SlotRequest, Failure> {
+        let mut texts = self.content_type.iter().chain([&self.name]);
+        if texts.any(|text| text.contains(char::is_control)) {
+            return Err(Failure::usage(
+                "name and content_type must not contain control characters",
+            ));
+        }
+
+        let request = Element::new("request", ns::UPLOAD)
+            .with_attr("filename", self.name.as_str())
+            .with_attr("size", self.bytes.to_string())
+            .with_attr_opt("content-type", self.content_type.as_deref());
+        SlotRequest::parse(&request)
+            .map_err(|_| Failure::usage("name must be a file name, and bytes at least 1"))
+    }
+}
+
+impl Operation for UploadCreate {
+    type Output = Slot;
+    const DECLARATION: Declaration =
+        Declaration::changes("uploads", "upload-create").title("Create upload slot");
+    concerns!(account);
+    audit!(account, bytes);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let wanted = self.slot_request()?;
+        let jid = acting::account(context, &self.account).await?;
+        let owner = context.account_id(&context.account(&self.account)?).await?;
+
+        let live = context.live()?;
+        let config = &context.config;
+        let host = config
+            .host(jid.domain())
+            .filter(|host| config.takes_uploads(host));
+        let (Some(host), Some(files)) = (host, &live.files) else {
+            let what = format!("{} does not accept uploads", jid.domain());
+            return Err(Failure::new(FailureKind::Failed, what));
+        };
+
+        let given = upload::give(context.storage(), files, config, host, owner, wanted).await;
+        let (put, get) = given.map_err(|error| {
+            Failure::new(
+                FailureKind::Failed,
+                format!("the upload was refused: {error}"),
+            )
+        })?;
+
+        let counters = live.metrics.host(&host.name);
+        counters.uploads.inc();
+        counters.upload_bytes.inc_by(self.bytes);
+        Ok(Slot { put, get })
     }
 }
 
