@@ -123,6 +123,42 @@ async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_only_reset_links(
     Ok(())
 }
 
+#[tokio::test]
+async fn a_new_token_pauses_with_its_creator_and_an_old_one_cannot_enable_her() -> Result<()> {
+    let server = start().await?;
+    let page = as_root(&server, "token-add", "name=own&scopes=all&hosts=localhost").await?;
+    let mut words = page.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let token = words
+        .find(|word| word.starts_with("eider_") && word.len() > 40)
+        .context("no token")?;
+    let invited = invitation(&server, token).await?;
+    let enable = |account: &str| {
+        server.api(
+            token,
+            "user-enable",
+            json!({ "account": account, "enabled": true }),
+        )
+    };
+
+    eider(&server, "user disable root@localhost").await?;
+    expect(&enable("anna@localhost").await?, 401, "paused")?;
+    get(&server, &invited, "").await?.expect(404, &[]);
+    ensure!(only(&server, "token")?["paused"] == true);
+
+    eider(&server, "user enable root@localhost").await?;
+    expect(&enable("anna@localhost").await?, 200, "")?;
+    get(&server, &invited, "").await?.expect(200, &[]);
+
+    let file = server.directory.join("data/eider.sqlite");
+    rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET can_pause = 0")?;
+    eider(&server, "user disable root@localhost").await?;
+    expect(&enable("anna@localhost").await?, 200, "")?;
+    expect(&enable("Root@localhost").await?, 403, "that created it")?;
+    let findings = format!("{:?}", server.json_rows(&["check"])?);
+    ensure!(findings.contains("token-creator-disabled"), "{findings}");
+    Ok(())
+}
+
 /// Accepts the next event, which must be about this account.
 async fn gets_event(hook: &mut Webhook, account: &str) -> Result<()> {
     let event = hook.call().await?.answer(200, "");

@@ -72,20 +72,36 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
     if !internal.failures.was_valid(id) {
         internal.check_failures(peer)?;
     }
-    let token = parts.storage.token_get(id).await.map_err(|error| {
+    let unavailable = |error: eider_storage::Error| {
         // Only log the details, because the caller has not been authenticated.
         tracing::warn!(%error, "cannot read an API token from the database");
         Failure::new(
             FailureKind::Database,
             "the token cannot be checked, because the database is unavailable",
         )
-    })?;
+    };
+    let token = parts.storage.token_get(id).await.map_err(unavailable)?;
+    let is_paused = match &token {
+        Some(token) => parts
+            .storage
+            .token_is_paused(token)
+            .await
+            .map_err(unavailable)?,
+        None => false,
+    };
+
     let name = token.as_ref().map_or_else(
         || "unknown".to_owned(),
         |token| format!("token {}", token.name),
     );
     let expires_at = token.as_ref().map(|token| token.expires_at);
-    let caller = caller_of(token, &parts, peer);
+    let mut caller = caller_of(token, &parts, peer);
+    if is_paused && caller.is_ok() {
+        caller = Err(unauthenticated(
+            "the token is paused, because its creator's account is disabled",
+        ));
+    }
+
     // Grant or withdraw the exemption from the limit. The two times decide which token is forgotten if too many are remembered.
     match expires_at.filter(|_| caller.is_ok()) {
         Some(at) => internal.failures.set_valid(id, at, clock::timestamp()),

@@ -281,8 +281,13 @@ async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<b
                 }
             }
             let Some(id) = token else { return Some(false) };
-            let token = parts.storage.token_get(id).await.ok()?;
-            Some(token.is_none_or(|token| token.expires_at <= clock::timestamp()))
+            let Some(token) = parts.storage.token_get(id).await.ok()? else {
+                return Some(true);
+            };
+            Some(
+                token.expires_at <= clock::timestamp()
+                    || parts.storage.token_is_paused(&token).await.ok()?,
+            )
         }
         Basis::Account {
             account,

@@ -22,6 +22,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let fixed = [("name", one.name.as_str()), ("host", host)];
         let expires = match cell::seconds_until(&one.expires) {
             Some(..=0) => cell::badge(Tone::Bad, "Expired"),
+            _ if one.paused => cell::badge(Tone::Bad, "Paused"),
             _ => cell::time(&one.expires),
         };
         let hosts = if one.hosts.is_empty() {

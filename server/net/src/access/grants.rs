@@ -60,13 +60,7 @@ impl Rights {
         match creator {
             Some(Creator {
                 token: Some(id), ..
-            }) => Ok(match storage.token_get(id).await? {
-                Some(token) => Rights::Token {
-                    hosts: token.hosts,
-                    expires_at: token.expires_at,
-                },
-                None => Rights::Lost(GrantProblem::Revoked),
-            }),
+            }) => Rights::of_token(storage, id).await,
             Some(Creator {
                 account: Some(id),
                 name,
@@ -74,6 +68,19 @@ impl Rights {
             }) => Rights::of_account(storage, name, *id).await,
             _ => Ok(Rights::Unlimited),
         }
+    }
+
+    async fn of_token(storage: &dyn Storage, id: &str) -> Result<Rights, Error> {
+        let Some(token) = storage.token_get(id).await? else {
+            return Ok(Rights::Lost(GrantProblem::Revoked));
+        };
+        if storage.token_is_paused(&token).await? {
+            return Ok(Rights::Lost(GrantProblem::Disabled));
+        }
+        Ok(Rights::Token {
+            hosts: token.hosts,
+            expires_at: token.expires_at,
+        })
     }
 
     async fn of_account(storage: &dyn Storage, name: &str, id: AccountId) -> Result<Rights, Error> {
