@@ -268,6 +268,9 @@ impl Inbox {
             set.index = None;
             set.count = None;
         }
+        if listed.is_truncated {
+            fin.push(Element::new("truncated", ns::EIDER_CONVERSATIONS));
+        }
         Ok(Some(fin.with_child(set.to_element())))
     }
 
