@@ -316,3 +316,25 @@ async fn a_bot_gets_only_its_own_messages_in_order_per_sender() -> Result<()> {
     ensure!(hook.call().await?.answer(200, "")["data"]["body"] == "second");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_bot_has_no_offline_backlog_that_could_fill() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let section = hook.section("bot", "events = ['message']\naccount = 'bert@localhost'");
+    let server = start(&format!("limits.offline_archived_messages = 1{section}")).await?;
+    let mut anna = online(&server, "anna").await?;
+    for text in ["first", "second"] {
+        say(&mut anna, "bert@localhost", text).await?;
+        let data = hook.call().await?.answer(200, "")["data"].take();
+        ensure!(
+            data["body"] == text && data["stanza_id"].is_string(),
+            "{data}"
+        );
+    }
+
+    // A bounce would arrive before this.
+    say(&mut anna, "anna@localhost", "note").await?;
+    let next = anna.until(|node| node.name == "message").await?;
+    ensure!(next.attr("id") == Some("note"), "{next}");
+    Ok(())
+}

@@ -303,10 +303,12 @@ impl Pipeline {
             // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
         }
+        // A bot's hook takes the place of offline delivery. No session would ever pay its debts.
+        let is_bot = recipient.is_some() && out.config.is_bot(out.to.bare_str());
         // This makes the recipient's row a debt even if a client is online, because it may fail before it acknowledges.
-        let store_offline =
-            recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
-        let (verdict, reachable) = self.verdict(out.to, kind, store_offline);
+        let has_backlog = recipient.is_some() && host.offline_messages && !is_bot;
+        let store_offline = has_backlog && offline::storable(&stanza, kind);
+        let (verdict, reachable) = self.verdict(out.to, kind, store_offline || is_bot);
         let recipients = match verdict {
             Verdict::Deliver(recipients) => recipients,
             Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
@@ -340,7 +342,7 @@ impl Pipeline {
         let resend_key = out.resend_key(&rows, &stanza);
         let message = Message {
             carbons: copies(host, out, &stanza),
-            recipients: Some(recipients),
+            recipients: (is_online || !is_bot).then_some(recipients),
             rows,
             text,
             resend_key,
