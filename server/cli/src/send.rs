@@ -49,6 +49,7 @@ pub async fn run(global: &Global, message: Message) -> Result<(), Failure> {
         replace: message.replace,
         retract: message.retract,
         xml: message.xml,
+        notify: None,
         attempt: None,
     };
     let sent = ask(global, request).await?;

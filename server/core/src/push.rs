@@ -41,7 +41,7 @@ use eider_base::{fault, retry, tasks};
 use eider_config::{ConfigWatch, Feature};
 use eider_storage::{AccountId, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::visible::visible;
+use eider_xmpp::payload::visible::{is_silent, visible};
 use eider_xmpp::stanza::Stanza;
 pub use mentions::{MENTIONS_MAX, Mentions, is_unspaced};
 use parking_lot::Mutex;
@@ -196,6 +196,14 @@ impl Push {
     pub(crate) fn wake_for(self: &Arc<Self>, message: &Message, positions: &[i64]) {
         for wake in completed_wakes(message, positions) {
             self.wake(&wake, message.is_stored());
+        }
+
+        // A silent message wakes no device, but raises the badge.
+        if message.rows.iter().any(|row| row.archived && !row.outgoing)
+            && is_silent(&message.stanza)
+            && let Some(account) = self.cached_with_push(message.to.bare_str())
+        {
+            self.note_changed(&account, &message.from);
         }
     }
 

@@ -358,6 +358,8 @@ namespaces! {
     EIDER_EXPORT = "urn:eider:export:0";
     /// Eider's own: the copy of an event that a hook sends to a JID
     EIDER_HOOK = "urn:eider:hook:0";
+    /// Eider's own: the sender's choice of whether a message notifies
+    EIDER_NOTIFY = "urn:eider:notify:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357

@@ -45,6 +45,9 @@ inputs! {
         pub retract: Option<String>,
         /// Additional child elements as XML. Elements that only the server may add, such as `<stanza-id/>`, are refused.
         pub xml: Option<String>,
+        /// False sends a message without a push notification. True lets an edit notify like a new message.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub notify: Option<bool>,
         /// Set by the HTTP API if the request has an `Idempotency-Key`. Its callers cannot set it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(ignore)]

@@ -13,7 +13,8 @@ use eider_xmpp::payload::preview::Preview;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::push::Notify;
 use eider_xmpp::payload::visible::{
-    Visible, cancelled_call, has_custom_payload, is_edit, is_retraction, is_transient, visible,
+    Visible, cancelled_call, has_custom_payload, is_quiet_edit, is_retraction, is_silent,
+    is_transient, visible,
 };
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
@@ -229,7 +230,7 @@ fn select(
     is_recipient: impl Fn(&Device) -> bool,
 ) -> Option<Wake> {
     let devices = account.push.as_deref()?;
-    if account.disabled || is_transient(stanza) {
+    if account.disabled || is_transient(stanza) || is_silent(stanza) {
         return None;
     }
 
@@ -343,7 +344,7 @@ fn summarise(
         text,
         message: MessageDetails {
             attachment,
-            is_edit: is_edit(stanza),
+            is_edit: is_quiet_edit(stanza),
             ..message.unwrap_or_default()
         },
         proposal: (kind == Visible::Call)

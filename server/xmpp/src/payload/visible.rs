@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::element::Element;
 use crate::ns;
 use crate::payload::hints;
 use crate::stanza::{Child, Kind, PresenceType, Stanza};
@@ -75,7 +76,7 @@ pub fn cancelled_call(stanza: &Stanza) -> Option<String> {
 pub fn has_custom_payload(stanza: &Stanza) -> bool {
     let is_custom = |child: Child<'_>| {
         let mut standard = STANDARD_NAMESPACES.iter();
-        !standard.any(|prefix| child.ns.starts_with(*prefix))
+        child.ns != ns::EIDER_NOTIFY && !standard.any(|prefix| child.ns.starts_with(*prefix))
     };
     stanza.kind() == Kind::Message
         && !stanza.is_error()
@@ -106,6 +107,21 @@ pub fn is_only_chat_state(stanza: &Stanza) -> bool {
 /// Whether a message is a correction (XEP-0308).
 pub fn is_edit(stanza: &Stanza) -> bool {
     stanza.has("replace", ns::CORRECTION)
+}
+
+/// The element by which a sender chooses whether a message causes a push notification.
+pub fn notification_hint(notifies: bool) -> Element {
+    Element::new(if notifies { "alert" } else { "silent" }, ns::EIDER_NOTIFY)
+}
+
+/// Whether the sender wants no notification. A retraction must still remove that of its message.
+pub fn is_silent(stanza: &Stanza) -> bool {
+    stanza.has("silent", ns::EIDER_NOTIFY) && !is_retraction(stanza)
+}
+
+/// Whether a message only updates an earlier notification. The edit that completes a streamed answer asks for an alert instead.
+pub fn is_quiet_edit(stanza: &Stanza) -> bool {
+    is_edit(stanza) && !stanza.has("alert", ns::EIDER_NOTIFY)
 }
 
 /// Whether a message matters only to somebody who is watching the chat: a chat state, or a correction that is not to be stored,

@@ -2,7 +2,7 @@
 
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
-use eider_xmpp::payload::visible::is_only_chat_state;
+use eider_xmpp::payload::visible::{is_only_chat_state, notification_hint};
 use eider_xmpp::stanza::Stanza;
 
 use super::MessageSend;
@@ -83,16 +83,20 @@ impl MessageSend {
         if let Some(id) = &self.replace {
             content.push(Element::new("replace", ns::CORRECTION).with_attr("id", id.as_str()));
         }
+
+        let message = Element::new("message", ns::CLIENT).with_children(content.clone());
+        if is_only_chat_state(&Stanza::from_element(&message)) {
+            return Ok(content);
+        }
+
         // Archives skip a message that has only unknown elements, unless it asks to be stored.
         if !content
             .iter()
             .any(|child| child.is("body", ns::CLIENT) || child.ns() == ns::HINTS)
         {
-            let message = Element::new("message", ns::CLIENT).with_children(content.clone());
-            if !is_only_chat_state(&Stanza::from_element(&message)) {
-                content.push(Element::new("store", ns::HINTS));
-            }
+            content.push(Element::new("store", ns::HINTS));
         }
+        content.extend(self.notify.map(notification_hint));
         Ok(content)
     }
 }
