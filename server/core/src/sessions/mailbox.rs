@@ -14,6 +14,7 @@
 mod delivery;
 mod gap;
 mod pacing;
+mod streaming;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -153,6 +154,10 @@ impl Inner {
             // This fails unless the session is being saved for a restart, and the stanza would otherwise be lost.
             self.admit_late(&delivery)?;
         }
+        if self.skips_streamed_edit(&delivery) {
+            return Ok(());
+        }
+
         let cost = delivery.cost_bytes();
         // The higher limit keeps stanzas from others from crowding out a push.
         let limit = match delivery.origin {

@@ -43,6 +43,30 @@ fn take(mailbox: &Mailbox, held_bytes: usize) -> Mail {
 }
 
 #[test]
+fn a_streamed_answer_leaves_room_and_no_gap() {
+    let step = "<message xmlns='jabber:client'><body>So far</body>\
+        <replace xmlns='urn:xmpp:message-correct:0' id='1'/><no-store xmlns='urn:xmpp:hints'/></message>";
+    let carbon = format!(
+        "<message><received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>{step}</forwarded></received></message>"
+    );
+    let step = Stanza::parse_stored(Bytes::from(step)).unwrap();
+    let carbon = Stanza::parse_stored(Bytes::from(carbon)).unwrap();
+
+    for is_asleep in [false, true] {
+        let mailbox = Mailbox::new(LIMIT_BYTES);
+        mailbox.set_asleep(is_asleep);
+        for _ in 0..300 {
+            assert_eq!(mailbox.push(Delivery::direct(step.clone())), Ok(()));
+            assert_eq!(mailbox.push(Delivery::copy(carbon.clone())), Ok(()));
+        }
+
+        assert_eq!(mailbox.waiting_bytes().0 == 0, is_asleep);
+        assert_eq!(mailbox.push(stored_message(1)), Ok(()));
+        assert_eq!(mailbox.gap(), None);
+    }
+}
+
+#[test]
 fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
     assert_eq!(mailbox.push(stored_message(1)), Ok(()));
