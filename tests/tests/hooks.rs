@@ -1,6 +1,7 @@
 //! Hooks with a real receiver and real programs. Protocol scripts cover remote senders, JID targets and ad-hoc commands.
 
 mod added;
+mod bot;
 mod filters;
 mod notifications;
 mod programs;
