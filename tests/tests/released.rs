@@ -19,7 +19,8 @@ use bytes::Buf;
 use eider_storage::{Config, Members, PostgresConfig};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{
-    Kind, Peer, Server, WEBHOOK_SECRET, Webhook, free_port, repository, temporary_directory,
+    Kind, Peer, Server, WEBHOOK_SECRET, Webhook, free_port, is_long, repository,
+    temporary_directory,
 };
 use eider_tests::load::certs;
 use eider_tests::scripts::client::{Client, Transport};
@@ -62,6 +63,8 @@ const HOOK_PORT: u16 = 14_911;
 const SEGMENT_LENGTH_OFFSET: usize = 44;
 /// The host whose certificate a cluster may have ordered.
 const ACME_HOST: &str = "eider.example";
+/// That host's certificate, if the cluster's database has everything that a recovery needs.
+const RECOVERED_CERTIFICATE: &str = "cluster/recovered.pem";
 
 fn releases() -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(repository().join("tests/released"))?;
@@ -303,6 +306,52 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
         check_certificate(&server, &certificate).await?;
     }
     Ok(())
+}
+
+/// A member without the Raft store reads the heartbeat in a released database. The long form also recovers the certificate and
+/// the pin, because `eider cluster recover` waits for 30 seconds.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lost_clusters_are_read_from_the_database() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let mut recoverable = releases()?;
+    recoverable.retain(|release| release.join(RECOVERED_CERTIFICATE).exists());
+    ensure!(!recoverable.is_empty(), "no cluster can be recovered");
+
+    for (number, release) in recoverable.iter().enumerate() {
+        let cluster = release.join("cluster");
+        let name = format!("lost{number}");
+        let url = database.database(&name)?;
+        database.load(&name, File::open(cluster.join("database.sql"))?)?;
+
+        let server = Server::plan(Kind::Eider, &options(release)?)?;
+        server.change_config(&member_options(&url, free_port()?))?;
+        server.change_config("[cluster]\nauto_recover = true\nauto_recover_seconds = 10")?;
+        load_archive(&cluster, &database, &format!("archive{number}"), &server)?;
+        server.begin()?;
+
+        // Only the heartbeat records which database the cluster used.
+        let is_logged = async || Ok(server.log_of_run().contains("the database may be a copy"));
+        until("the member notices the copy", is_logged).await?;
+        if is_long() {
+            check_recovery(&server, release).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Recovers the cluster that `server` waits for, which must get its certificate and Anna's pin back.
+async fn check_recovery(server: &Server, release: &Path) -> Result<()> {
+    let recover = ["cluster", "recover"].map(str::to_owned);
+    server.command(&recover, "").await?;
+    server.await_readiness()?;
+    check_certificate(server, &release.join(RECOVERED_CERTIFICATE)).await?;
+
+    let status = ["--json", "cluster", "status"].map(str::to_owned);
+    let is_pinned = async || {
+        let output = server.command(&status, "").await?;
+        Ok(output.contains("anna@localhost"))
+    };
+    until("the pin is restored", is_pinned).await
 }
 
 /// The `hosts` option of a released cluster. If it had ordered a certificate, it also needs that certificate's host. Otherwise
