@@ -14,7 +14,7 @@ from postgres import Postgres
 
 PROJECT = Path("/srv/eider")
 COMPOSE_FILE, CONFIG, SECRETS = PROJECT / "compose.yaml", PROJECT / "config/eider.toml", PROJECT / "config/secrets"
-RELEASED_IMAGE = "eider:0.2.0"
+RELEASED_IMAGE = "eider:0.3.0"
 
 
 def edit(file: Path, old: str, new: str) -> None:
