@@ -1,7 +1,8 @@
 //! Sends a client the last items of its own account and of its contacts (XEP-0163 §4.3.4), which are read in batches.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use eider_base::{retry, tasks};
 use eider_core::peers::messages;
@@ -11,11 +12,16 @@ use eider_pubsub::Problem;
 use eider_storage::{Error, LAST_ITEMS_PAGE, LastItem};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
+use futures_util::FutureExt as _;
+use tokio::time::{Instant, sleep};
 
 use super::Pep;
 
 /// The accounts in one statement.
 const BATCH_SERVICES: usize = 64;
+/// The rest of an older page is read again, because live notifications may have overtaken its items.
+const PAGE_AGE_MAX: Duration = Duration::from_secs(1);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(15);
 
 impl Pep {
     /// Runs in a task that ends with the session, and replaces an earlier one.
@@ -94,23 +100,56 @@ impl Pep {
         }
         services.retain(|service| self.parts.config.borrow().host(service.domain()).is_some());
         for batch in services.chunks(BATCH_SERVICES) {
-            let mut after = 0;
-            loop {
-                let page =
-                    retry::while_transient(|| self.read_page(batch, to, nodes, after)).await?;
-                for (service, found) in &page {
-                    after = after.max(found.node.id);
-                    match retry::while_transient(|| self.send_last_item(service, found, to)).await {
-                        Err(error) if error.is_transient() => return Err(error),
-                        sent => log_failure(sent, to),
-                    }
-                }
-                if page.len() < LAST_ITEMS_PAGE as usize {
-                    break;
-                }
+            let mut after = Some(0);
+            while let Some(position) = after {
+                after = self.send_page(batch, to, nodes, position).await?;
             }
         }
         Ok(())
+    }
+
+    /// Sends the items of the nodes with ids above `after`, and returns where the next page begins.
+    async fn send_page(
+        &self,
+        services: &[BareJid],
+        to: &SessionHandle,
+        nodes: &[String],
+        after: i64,
+    ) -> Result<Option<i64>, Error> {
+        let mut sent = HashSet::new();
+        let mut pause = Duration::ZERO;
+        'read: loop {
+            // The other half of the mailbox stays free for live stanzas.
+            to.mailbox.half_empty().await;
+            let page =
+                retry::while_transient(|| self.read_page(services, to, nodes, after)).await?;
+            let read_at = Instant::now();
+
+            for (service, found) in &page {
+                if sent.contains(&found.node.id) {
+                    continue;
+                }
+                match self.send_last_item(service, found, to).await {
+                    Err(error) if error.is_transient() && pause < RETRY_PAUSE_MAX => {
+                        pause += Duration::from_secs(1);
+                        sleep(pause).await;
+                        continue 'read;
+                    }
+                    result => log_failure(result, to),
+                }
+                sent.insert(found.node.id);
+                if read_at.elapsed() > PAGE_AGE_MAX
+                    || to.mailbox.half_empty().now_or_never().is_none()
+                {
+                    continue 'read;
+                }
+            }
+
+            if page.len() < LAST_ITEMS_PAGE as usize {
+                return Ok(None);
+            }
+            return Ok(page.iter().map(|(_, found)| found.node.id).max());
+        }
     }
 
     /// Returns the items in the order of `services` and `nodes`.
@@ -181,8 +220,6 @@ impl Pep {
                 .rewrite()
                 .to(to.full.clone())
                 .build();
-            // The other half of the mailbox stays free for live stanzas.
-            to.mailbox.half_empty().await;
             to.mailbox.push_when_room(Delivery::copy(addressed)).await;
         }
         Ok(())
