@@ -178,7 +178,6 @@ impl Router {
                     return Ok(());
                 };
                 wait_for_commits(&writer).await?;
-                // `reads` limits how many such loads run at once.
                 let window = resends.load(account, suspicion).await?;
                 *session.resends.lock() = window;
                 Ok(())

@@ -52,6 +52,9 @@ const CHECK_PERIOD: Duration = Duration::from_secs(300);
 const ATTEMPT_TIME: Duration = Duration::from_secs(90);
 /// Several pages may each wait long for a connection. The attempt must still end before the period of checking does.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// Senders can wait in their inboxes. If all waited in the pool, the check on a recipient's member would time out behind them, and
+/// its message would bounce.
+const LOADS_MAX: usize = 16;
 /// If a session is older than this, the messages of its predecessors are not compared.
 const LINEAGE_MAX_AGE: Duration = Duration::from_secs(900);
 /// The most accounts that are tracked. Beyond this, duplicates are expected from all accounts.
@@ -286,6 +289,7 @@ impl Suspects {
 pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,
+    loading: tokio::sync::Semaphore,
     /// Duplicate detection for remote servers.
     pub federation: FederatedResends,
 }
@@ -297,6 +301,7 @@ impl Resends {
             federation: FederatedResends::new(storage.clone(), is_member),
             storage,
             suspects: Mutex::new(Suspects::new(Instant::now(), time)),
+            loading: tokio::sync::Semaphore::new(LOADS_MAX),
         }
     }
 
@@ -360,7 +365,10 @@ impl Resends {
         let keys =
             self.storage
                 .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0));
-        let reading = futures_util::future::try_join(self.read_archived(account, &suspicion), keys);
+        let reading = async {
+            let _turn = self.loading.acquire().await;
+            futures_util::future::try_join(self.read_archived(account, &suspicion), keys).await
+        };
         let timed_out =
             |_| eider_storage::Error::Unavailable("reading the recent messages timed out".into());
         let (mut sent, keys) = tokio::time::timeout(READ_TIMEOUT, reading)
