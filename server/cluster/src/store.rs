@@ -241,13 +241,20 @@ impl Opened {
                     if let Some(other) = founding_status.other {
                         return Err(other_cluster(config, other));
                     }
-                    // Automatic recovery must stay possible while the members have lost the database. It recognises a copy itself.
-                    if !config.cluster.auto_recover
-                        && let Ok(elsewhere) = self.local.join_gate.members_elsewhere().await
-                        && !elsewhere.is_empty()
-                    {
-                        return Err(Error::OtherDatabase(elsewhere.join(", ")));
+                    // It keeps waiting, because those members may only have lost the database, and a recovery must stay possible.
+                    let elsewhere = self
+                        .local
+                        .join_gate
+                        .members_elsewhere()
+                        .await
+                        .unwrap_or_default();
+                    if !elsewhere.is_empty() {
+                        let reason = Error::OtherDatabase(elsewhere.join(", "));
+                        tracing::error!("not joining: {reason}");
+                        report(format!("not joining: {reason}"));
+                        continue;
                     }
+
                     let waiting = founding_status.waiting;
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
                     let addresses = unreachable_members(members).await;

@@ -43,7 +43,20 @@ async fn a_member_on_a_copy_of_the_database_is_refused() -> Result<()> {
     let dsn = cluster.database.database("drill")?;
     cluster.database.load("drill", std::fs::File::open(dump)?)?;
     copy.change_config(&format!("storage.dsn = '{dsn}'"))?;
-    is_refused(copy, "do not use this member's database", original).await?;
+    copy.begin()?;
+    crate::waiting::until_within(
+        std::time::Duration::from_secs(120),
+        "the copy says why it waits",
+        async || {
+            Ok(copy
+                .log_of_run()
+                .contains("do not use this member's database"))
+        },
+    )
+    .await?;
+    ensure!(!copy.listens());
+    copy.kill();
+
     let status = original.json_rows(&["cluster", "status"])?;
     let members = status[0]["members"].as_array().context("no members")?;
     ensure!(members.len() == 1, "the copy has joined: {members:?}");

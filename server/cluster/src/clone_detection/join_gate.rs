@@ -51,10 +51,10 @@ impl JoinGate {
 
         // A server that replaces a lost member may have its address.
         let new_servers = self.members.new_servers().await?;
-        let recent = self.members.addresses().await?;
+
         let mut probes = Vec::new();
         for (address, _) in &self.announced {
-            if recent.contains(address) && !new_servers.contains(address) {
+            if !new_servers.contains(address) {
                 probes.push(
                     async move { accepts_connections(address).await.then(|| address.clone()) },
                 );
