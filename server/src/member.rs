@@ -389,7 +389,8 @@ impl Member {
     ) {
         let lifecycle = &self.setup.lifecycle;
         let mut is_keeper = self.is_keeper.subscribe();
-        let mut keeper_last_seen = Instant::now();
+        // It counts from the first look without a keeper, because one health check can take longer than the timeout.
+        let mut keeper_missed_at = None;
         loop {
             tokio::select! {
                 () = tokio::time::sleep(READINESS_INTERVAL) => {}
@@ -401,9 +402,11 @@ impl Member {
                 () = lifecycle.soft_stop().cancelled() => return,
             }
             if election.wait_for_keeper().now_or_never().is_some() {
-                keeper_last_seen = Instant::now();
+                keeper_missed_at = None;
+            } else {
+                keeper_missed_at.get_or_insert_with(Instant::now);
             }
-            let has_keeper = keeper_last_seen.elapsed() < KEEPER_TIMEOUT;
+            let has_keeper = keeper_missed_at.is_none_or(|at| at.elapsed() < KEEPER_TIMEOUT);
             if open.send_if_modified(|open| std::mem::replace(open, has_keeper) != has_keeper) {
                 if has_keeper {
                     tracing::info!("reopened the client listeners")

@@ -81,7 +81,7 @@ pub struct PoolState {
     pub waiting: u32,
     /// For how long a call has kept its connection lately, on average. It is zero for the writer.
     pub turn_time: Duration,
-    /// Why the pool is unusable, if [`Maintenance::ping`] does not detect that.
+    /// Why the pool is unusable, if [`Maintenance::ping`] does not detect that. For the login pool, a recent timeout or outage.
     pub problem: Option<String>,
 }
 

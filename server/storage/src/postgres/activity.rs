@@ -24,15 +24,16 @@ const QUERY: &str = "
         SELECT unnest(pg_blocking_pids(pid)) FROM ours WHERE is_late AND wait_event_type = 'Lock'
         UNION ALL
         SELECT pid FROM pg_locks
-        WHERE granted AND relation IN (to_regclass('archive'), to_regclass('message'))
-          AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
-          AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+        WHERE granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+          AND ((relation IN (to_regclass('archive'), to_regclass('message'))
+                AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))
+            OR (relation IN (to_regclass('account'), to_regclass('roster')) AND mode = 'AccessExclusiveLock'))
     )
     SELECT ARRAY(SELECT pid FROM ours),
            EXISTS (SELECT 1 FROM ours WHERE is_late AND wait_event = 'SyncRep')
                OR (current_setting('synchronous_standby_names') <> ''
                    AND current_setting('synchronous_commit') NOT IN ('off', 'local')
-                   AND NOT EXISTS (SELECT 1 FROM pg_stat_replication)),
+                   AND NOT EXISTS (SELECT 1 FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async')),
            (SELECT format('process %s of PostgreSQL (role %s, application %L)', pid, usename, application_name)
             FROM pg_stat_activity WHERE pid IN (SELECT * FROM blockers)
             ORDER BY cardinality(pg_blocking_pids(pid)), pid LIMIT 1)";

@@ -132,7 +132,14 @@ impl Maintenance for Postgres {
     fn pools(&self) -> Vec<PoolState> {
         let mut pools = vec![
             self.writer.state(),
-            self.login.state(),
+            PoolState {
+                problem: self
+                    .login
+                    .recent_failure()
+                    .filter(Error::is_transient)
+                    .map(|failure| failure.to_string()),
+                ..self.login.state()
+            },
             self.archive.state(),
             self.console.state(),
         ];

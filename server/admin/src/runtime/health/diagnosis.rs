@@ -121,13 +121,30 @@ async fn read_problem(storage: &dyn Storage) -> Option<Problem> {
         sleep(SLOW_PING).await;
         storage.obstacle().await
     });
+    let began = Instant::now();
     let mut ping = storage.ping();
-    let (pinged, answer) = tokio::select! {
+    let (pinged, mut answer) = tokio::select! {
         pinged = &mut ping => (pinged, None),
         answer = &mut asking => (ping.await, answer.ok()),
     };
 
+    // A ping passes a lock on which other statements time out. With a short deadline, it can also fail before the question.
+    let login = storage
+        .pools()
+        .into_iter()
+        .find(|pool| pool.name == "login")?;
+    let is_full = login.in_use >= login.connections_max;
+    let is_suspicious = if pinged.is_ok() {
+        login.problem.is_some()
+    } else {
+        is_full
+    };
+    if is_suspicious && began.elapsed() < SLOW_PING {
+        answer = storage.obstacle().await.ok();
+    }
+
     match (pinged, answer) {
+        (Ok(_), Some(Some(lock @ Obstacle::Lock(_)))) if is_suspicious => Some(lock.into()),
         // Under overload, waiting logins keep the delay around its limit.
         (Ok(_), _) => {
             (queue_delay(&storage.pools()) >= QUEUE_DELAY_MAX / 4).then(Problem::overloaded)
@@ -136,16 +153,11 @@ async fn read_problem(storage: &dyn Storage) -> Option<Problem> {
             Some(Problem::down(error.to_string()))
         }
         (Err(_), Some(Some(obstacle))) => Some(obstacle.into()),
-        (Err(_), Some(None)) if is_login_pool_full(storage) => Some(Problem::overloaded()),
+        (Err(_), Some(None)) if is_full => Some(Problem::overloaded()),
         (Err(error), _) => Some(Problem::down(format!(
             "the database does not answer: {error}"
         ))),
     }
-}
-
-fn is_login_pool_full(storage: &dyn Storage) -> bool {
-    let mut pools = storage.pools().into_iter();
-    pools.any(|pool| pool.name == "login" && pool.in_use >= pool.connections_max)
 }
 
 async fn write_problem(storage: &dyn Storage, writer: &Heartbeat) -> Option<Problem> {
