@@ -1,7 +1,7 @@
 //! Keeps a lasting fault from filling the log.
 //!
 //! During an outage, every retry loop and every request meets the same error. Warnings and errors report the same *fault* if
-//! their message and their field `error` are equal or, without that field, if all fields are. Only the first lines of a fault are
+//! their message and their [`CAUSE_FIELDS`] are equal or, without an `error`, if all fields are. Only the first lines of a fault are
 //! logged, and one more when it has ended.
 
 use std::collections::HashMap;
@@ -17,6 +17,10 @@ use tracing_subscriber::layer::{Context, Layer};
 
 /// More than one, because lines can differ in other fields, and an operator who repeats an action expects its error again.
 const LINES_MAX: u64 = 5;
+/// A fault that goes on is logged again after this time.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(900);
+/// The fields that tell what has failed, as opposed to who was affected.
+const CAUSE_FIELDS: [&str; 6] = ["error", "hook", "service", "host", "domain", "database"];
 /// A fault has ended if it has not occurred for this long.
 const QUIET_TIME: Duration = Duration::from_secs(70);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
@@ -35,7 +39,9 @@ impl Fault {
         let mut fault = Self::default();
         event.record(&mut |field: &Field, value: &dyn Debug| match field.name() {
             "message" => fault.message = format!("{value:?}"),
-            name if name == "error" || !has_error => fault.details += &format!(" {name}={value:?}"),
+            name if CAUSE_FIELDS.contains(&name) || !has_error => {
+                fault.details += &format!(" {name}={value:?}")
+            }
             _ => {}
         });
         fault
@@ -45,6 +51,7 @@ impl Fault {
 struct Occurrences {
     count: u64,
     last: Instant,
+    logged_at: Instant,
 }
 
 #[derive(Clone, Default)]
@@ -60,10 +67,15 @@ impl Repeats {
         let seen = faults.entry(fault).or_insert(Occurrences {
             count: 0,
             last: now,
+            logged_at: now,
         });
         seen.count += 1;
         seen.last = now;
-        seen.count <= LINES_MAX
+        let is_logged = seen.count <= LINES_MAX || now >= seen.logged_at + REMINDER_INTERVAL;
+        if is_logged {
+            seen.logged_at = now;
+        }
+        is_logged
     }
 
     /// Forgets the faults that have ended, and returns those with omitted lines.
