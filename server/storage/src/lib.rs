@@ -4,8 +4,10 @@
 //! `postgres/`.
 //!
 //! [`open`] returns an `Arc<dyn Storage>`, which combines the topic traits. Every method name starts with its topic. Each call
-//! returns within the configured timeout (4 s by default), so a database that hangs causes an error. JIDs are passed as prepared
-//! strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
+//! returns within the configured timeout (4 s by default), apart from a limited wait for a connection, so a database that hangs
+//! causes an error.
+//!
+//! JIDs are passed as prepared strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
 
 mod access;
 mod account_status;

@@ -3,6 +3,7 @@
 //! The native PEP node holds the list. The two legacy stores, private XML and the PEP node `storage:bookmarks`, hold copies that
 //! are updated before a change is acknowledged, so they are read, and send notifications, like any other data. A bookmark that is
 //! only in a copy was stored by an older version, and is merged into the list at the account's next bookmark request.
+//! Only `additions.rs` updates the copies later.
 
 mod additions;
 mod by_server;
