@@ -257,7 +257,7 @@ impl Task {
             // Converse names the message's own id. The retraction is broadcast even if nothing is found, because clients may
             // still have a message with this id.
             let sender = retraction.input.from.bare.as_str();
-            let recent = RecentMessages::archived(storage, room.id(), sender, false);
+            let recent = RecentMessages::archived(storage, room.id(), sender, false).shallow();
             let found = versions::by_sender_id(recent, &retraction.id).await;
             let found = found.map_err(|error| storage_error(&error))?;
             return Ok(room.redaction_for(&unretracted(found), &retraction.retracted));
@@ -289,7 +289,7 @@ impl Task {
             let text = "this is another user's message; only moderators can retract it";
             return Err(refuse(StanzaCondition::Forbidden, text));
         }
-        if message.has("retract", ns::RETRACTION) {
+        if retraction::target(&message).is_some() {
             let text = "a retraction cannot be retracted";
             return Err(refuse(StanzaCondition::NotAllowed, text));
         }

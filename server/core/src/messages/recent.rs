@@ -48,6 +48,12 @@ impl<'a> RecentMessages<'a> {
         self
     }
 
+    /// Ends the search after two pages, for a caller that others wait for.
+    pub fn shallow(mut self) -> Self {
+        self.pages_left = &PAGE_ROWS[..2];
+        self
+    }
+
     /// The messages from `peer` that wait for delivery to `owner`, even if they are not archived.
     pub(super) async fn undelivered(
         storage: &'a dyn Storage,

@@ -1,7 +1,7 @@
 //! Decides which stanzas are versions of one message: the original and its corrections (XEP-0308).
 //!
 //! All versions have the same sender. A correction names any earlier version, by its `id` or its origin-id. Some clients reuse
-//! ids, so an id means the newest earlier message that has it.
+//! ids, so an id means the newest earlier message that has it. Receipts and the like do not take over an id.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -11,7 +11,7 @@ use eider_storage::{
     Timestamp,
 };
 use eider_xmpp::ns;
-use eider_xmpp::payload::stanza_id;
+use eider_xmpp::payload::{retraction, stanza_id, visible};
 use eider_xmpp::stanza::Stanza;
 
 use super::recent::RecentMessages;
@@ -37,13 +37,29 @@ impl Version {
         })
     }
 
+    /// Whether it is a tombstone. In a chat, a sender can put `<retracted/>` beside its content.
     pub fn is_retracted(&self) -> bool {
         self.stanza.has("retracted", ns::RETRACTION)
+            && self.stanza.children().all(|child| {
+                retraction::is_room_only(&child)
+                    || matches!(&*child.ns, ns::STANZA_ID | ns::OCCUPANT_ID | ns::DELAY)
+            })
     }
 
     /// Private messages from a room share its bare JID, and a nickname does not prove who has sent one.
+    /// Any sender can add this mark, so it counts only if the original has it.
+    fn is_marked_private(&self) -> bool {
+        self.stanza.has("x", ns::MUC_USER)
+    }
+
     fn can_be_linked(&self) -> bool {
-        !self.stanza.has("x", ns::MUC_USER) && !self.stanza.has("retract", ns::RETRACTION)
+        retraction::target(&self.stanza).is_none()
+    }
+
+    fn can_take_over_id(&self) -> bool {
+        visible::visible(&self.stanza).is_some()
+            || visible::has_custom_payload(&self.stanza)
+            || self.is_retracted()
     }
 }
 
@@ -66,7 +82,11 @@ pub(crate) fn corrected_id(message: &Stanza) -> Option<String> {
 /// # Errors
 /// If the database fails.
 pub async fn by_sender_id(recent: RecentMessages<'_>, id: &str) -> Result<Vec<Version>, Error> {
-    search(recent, id.to_owned(), Vec::new()).await
+    let found = search(recent, id.to_owned(), Vec::new()).await?;
+    if found.first().is_some_and(Version::is_marked_private) {
+        return Ok(Vec::new());
+    }
+    Ok(found)
 }
 
 /// Finds all versions, oldest first, given the row of one of them in the archive of `owner`.
@@ -86,13 +106,19 @@ pub async fn of_row(
     }
 
     let mut later = later_messages(storage, owner, row).await?;
-    let Some(corrected) = corrected_id(&named.stanza) else {
-        return Ok(with_corrections(named, later));
+    let sender = named.stanza.from().cloned();
+    let mut found = if let Some(corrected) = corrected_id(&named.stanza) {
+        later.push(named);
+        let recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
+        search(recent.before(row.pos), corrected, later).await?
+    } else {
+        with_corrections(named, later)
     };
 
-    later.push(named);
-    let recent = RecentMessages::archived(storage, owner, &row.peer, row.flags.outgoing);
-    search(recent.before(row.pos), corrected, later).await
+    if found.first().is_some_and(Version::is_marked_private) {
+        found.retain(|version| version.stanza.from() == sender.as_ref());
+    }
+    Ok(found)
 }
 
 /// The messages that follow a row and have its sender, newest first.
@@ -135,13 +161,22 @@ async fn search(
         if !message.can_be_linked() {
             continue;
         }
-        if sender_ids(&message.stanza).contains(&wanted) {
+        if message.can_take_over_id() && sender_ids(&message.stanza).contains(&wanted) {
             match corrected_id(&message.stanza) {
                 Some(earlier) => wanted = earlier,
                 None => return Ok(with_corrections(message, later)),
             }
         }
         later.push(message);
+    }
+
+    // A stanza without content, such as a reaction, is meant only if no other has the id.
+    let is_wanted = |message: &Version| {
+        !message.can_take_over_id() && sender_ids(&message.stanza).contains(&wanted)
+    };
+    if let Some(index) = later.iter().position(is_wanted) {
+        let original = later.remove(index);
+        return Ok(with_corrections(original, later));
     }
 
     // The original has expired, or is beyond the limit of the search.
@@ -163,7 +198,7 @@ fn corrections(original_ids: Vec<String>, later: Vec<Version>) -> Vec<Version> {
         if corrected_id(&message.stanza).is_some_and(|id| ids.contains(&id)) {
             ids.extend(own_ids);
             found.push(message);
-        } else {
+        } else if message.can_take_over_id() {
             for reused in &own_ids {
                 ids.remove(reused);
             }
