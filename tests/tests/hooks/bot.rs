@@ -31,7 +31,7 @@ fn example(language: &str, port: u16) -> Result<String> {
 async fn start_bot(server: &Server, port: u16) -> Result<Child> {
     server.add_accounts(&["bot".to_owned()], PASSWORD).await?;
     let token = server
-        .token("assistant --scope messages:write,uploads:write --host localhost")
+        .token("assistant --scope messages:write --host localhost")
         .await?;
 
     let program = example("python", port)?.replace("http://127.0.0.1:5280", &server.http_url());

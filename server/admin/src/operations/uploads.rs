@@ -106,7 +106,7 @@ impl UploadCreate {
 impl Operation for UploadCreate {
     type Output = Slot;
     const DECLARATION: Declaration =
-        Declaration::changes("uploads", "upload-create").title("Create upload slot");
+        Declaration::changes("messages", "upload-create").title("Create upload slot");
     concerns!(account);
     audit!(account, bytes);
 
