@@ -118,10 +118,13 @@ impl Content {
     }
 
     /// RFC 8030 §5.4: the topic by which it replaces an undelivered notification. An edit or a request to connect has none,
-    /// because the message that it would replace must still alert the user.
-    pub fn topic(&self) -> Option<&str> {
-        let replaces = !matches!(self.kind, Kind::Edit | Kind::Sync);
-        replaces.then_some(self.tag.as_str())
+    /// because the message that it would replace must still alert the user. Calls have their own, because they expire early.
+    pub fn topic(&self) -> Option<String> {
+        match self.kind {
+            Kind::Edit | Kind::Sync => None,
+            Kind::Call | Kind::MissedCall => Some(format!("{}call", self.tag)),
+            _ => Some(self.tag.clone()),
+        }
     }
 
     /// RFC 8030 §5.3: the urgency for a browser.
