@@ -169,6 +169,21 @@ fn shortened(xml: &str) -> Option<String> {
     Some(short.to_xml())
 }
 
+/// Whether an erasure of the writer would find a copy. A private message through a room has only a nickname.
+async fn is_writer_known(storage: &dyn Storage, version: &ReportedVersion) -> Result<bool, Error> {
+    let is_marked_private = Element::parse_stored(version.xml.as_str())
+        .is_ok_and(|message| message.has("x", ns::MUC_USER));
+    if version.is_in_room || !is_marked_private {
+        return Ok(true);
+    }
+
+    // An account can add the mark to its own messages.
+    let Some((name, host)) = version.writer.split_once('@') else {
+        return Ok(false);
+    };
+    Ok(storage.account_id(host, name).await?.is_some())
+}
+
 /// The copies to store with a new report.
 pub(crate) async fn copies(
     storage: &dyn Storage,
@@ -179,6 +194,10 @@ pub(crate) async fn copies(
     let mut bytes_left = COPIES_BYTES_MAX;
     for found in archived(storage, ids, report).await? {
         let mut version = found.version;
+        if !is_writer_known(storage, &version).await? {
+            continue;
+        }
+
         if version.xml.len() > COPY_BYTES_MAX
             && let Some(short) = shortened(&version.xml)
         {
