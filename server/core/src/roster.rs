@@ -72,6 +72,15 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether a later attempt, possibly on another member, can succeed without a repair.
+    pub(crate) fn is_transient(&self) -> bool {
+        match self {
+            Error::Storage(eider_storage::Error::Fenced) | Error::Full => true,
+            Error::Storage(error) => error.is_transient(),
+            Error::NotFound | Error::Shared | Error::TooManyRequests => false,
+        }
+    }
+
     /// The error for the client.
     pub fn to_error(&self) -> StanzaError {
         match self {

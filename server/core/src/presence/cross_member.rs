@@ -10,6 +10,7 @@ use super::broadcast::Prelude;
 use super::{AccountData, Presence};
 use crate::peers::payload::SenderEffects;
 use crate::peers::{Answer, PeerMessage};
+use crate::roster::subscription::Request;
 use crate::sessions::SessionHandle;
 
 impl Presence {
@@ -74,6 +75,15 @@ impl Presence {
         };
         let (from, to) = (from.bare(), to.bare());
         let received = self.receive(&config, &from, &to, request, stanza).await;
+
+        // The other member takes a missing answer for a transient failure, which would prevent the removal of its account.
+        if let Err(error) = &received
+            && !error.is_transient()
+            && matches!(request, Request::Unsubscribe | Request::Unsubscribed)
+        {
+            tracing::warn!(%error, "cannot cancel a subscription");
+            return Some(None);
+        }
         received.ok()
     }
 }

@@ -268,8 +268,17 @@ impl Presence {
 
     /// Runs the effects, and any that they cause. Returns false if a stanza for a local account failed. The two rosters can then
     /// disagree until the next subscription request.
-    pub async fn run_effects(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
-        let mut is_complete = true;
+    pub async fn run_effects(self: &Arc<Self>, config: &Arc<Config>, effects: Effects) -> bool {
+        self.try_effects(config, effects).await.is_empty()
+    }
+
+    /// Runs all effects, and returns the errors of those that failed.
+    async fn try_effects(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        mut effects: Effects,
+    ) -> Vec<crate::roster::Error> {
+        let mut errors = Vec::new();
         while let Some(effect) = effects.0.pop_front() {
             match effect {
                 Effect::SendPresence { from, to, gone } => {
@@ -304,14 +313,14 @@ impl Presence {
                         Ok(Some(caused)) => effects.add_received(&from, &to, caused),
                         Ok(None) => {}
                         Err(error) => {
-                            tracing::warn!(error, "a subscription stanza may be lost");
-                            is_complete = false;
+                            tracing::warn!(%error, "a subscription stanza may be lost");
+                            errors.push(error);
                         }
                     }
                 }
             }
         }
-        is_complete
+        errors
     }
 
     /// Passes a subscription stanza to a local account, on whichever member serves it. `None` if it has no immediate effects.
@@ -322,13 +331,12 @@ impl Presence {
         to: &BareJid,
         request: Request,
         stanza: &Stanza,
-    ) -> Result<Option<SenderEffects>, String> {
+    ) -> Result<Option<SenderEffects>, crate::roster::Error> {
         let peers = &self.sessions.peers;
         // The guard keeps the account on this member meanwhile. The error is its slot, if the stanza must go to its home.
         let slot = match peers.enter(&to.to_jid()) {
             Ok(_guard) => {
-                let received = self.receive(config, from, to, request, stanza).await;
-                return received.map_err(|error| error.to_string());
+                return self.receive(config, from, to, request, stanza).await;
             }
             Err(slot) => slot,
         };
@@ -340,7 +348,8 @@ impl Presence {
             self.await_late_reply(from.clone(), to.clone(), reply);
             return Ok(None);
         };
-        answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
+        let why = "the recipient's home member failed before it answered";
+        answered.ok_or_else(|| eider_storage::Error::Unknown(why.into()).into())
     }
 
     /// Waits in the background for a late reply from the recipient's member, and runs its effects. The outer `None` of `reply`
@@ -482,9 +491,10 @@ impl Presence {
             }
         }
 
-        let is_complete = self.run_effects(&config, effects).await;
+        let errors = self.try_effects(&config, effects).await;
         self.rosters.forget(cache.id);
-        if !is_complete {
+        // A permanent error at one contact must not make the account unremovable.
+        if errors.iter().any(crate::roster::Error::is_transient) {
             let why = "cannot update the rosters of the account's contacts";
             return Err(eider_storage::Error::Unavailable(why.into()));
         }
