@@ -35,9 +35,11 @@ fn is_exempt(out: &Outgoing<'_>, stanza: &Stanza, refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::BlockList | Refusal::PrivacyList)
         && out.is_by_server()
         && stanza.has("retract", ns::RETRACTION)
-        && stanza
-            .children()
-            .all(|child| child.is("retract", ns::RETRACTION) || child.is("store", ns::HINTS))
+        && stanza.children().all(|child| {
+            child.is("retract", ns::RETRACTION)
+                || child.is("store", ns::HINTS)
+                || child.ns == ns::EIDER_NOTIFY
+        })
 }
 
 /// Whether a recipient appears offline to the sender only because sessions hide their presence.
