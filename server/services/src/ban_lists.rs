@@ -147,6 +147,8 @@ impl Follower {
         let mut config = self.config.clone();
         // Only the first of consecutive failed reads is logged.
         let mut is_logged = false;
+        // Nothing is stored before a full read: if loading the stored copy has failed, the list in memory lacks its entries.
+        let mut has_read = false;
         loop {
             tokio::select! {
                 biased;
@@ -165,6 +167,7 @@ impl Follower {
             let pause = match read {
                 Ok(banned) => {
                     is_logged = false;
+                    has_read = true;
                     self.change(&list, BanListUpdate::whole(banned)).await;
                     REREAD_INTERVAL
                 }
@@ -180,7 +183,9 @@ impl Follower {
                     RETRY_PAUSE
                 }
             };
-            self.store(&list, &mut stored).await;
+            if has_read {
+                self.store(&list, &mut stored).await;
+            }
             let reread_at = Instant::now() + pause;
             let mut store_at = None;
             loop {
@@ -192,7 +197,7 @@ impl Follower {
                         }
                         None => return self.stop_following(&list).await,
                     },
-                    () = tokio::time::sleep_until(store_at.unwrap_or(reread_at)), if store_at.is_some() => {
+                    () = tokio::time::sleep_until(store_at.unwrap_or(reread_at)), if has_read && store_at.is_some() => {
                         store_at = None;
                         self.store(&list, &mut stored).await;
                     }
