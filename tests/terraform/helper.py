@@ -3,6 +3,7 @@
 import json
 import os
 import runpy
+import subprocess
 import unittest
 from unittest import mock
 
@@ -36,6 +37,10 @@ class Helper(unittest.TestCase):
             request.context["timestamp"] = headers["x-amz-date"]
             signed = signer.string_to_sign(request, signer.canonical_request(request))
             self.assertEqual(signature, signer.signature(signed, request))
+
+    def test_a_checkout_on_windows_keeps_its_line_endings(self) -> None:
+        command = ["git", "-c", "core.autocrlf=true", "cat-file", "--filters", "HEAD:terraform/aws/modules/operations/eider-aws"]
+        self.assertEqual(subprocess.check_output(command, cwd=ROOT).count(b"\r"), 0)
 
     def test_batches_stay_within_the_limits_of_cloudwatch(self) -> None:
         def batches(*entries: tuple[int, object]) -> list[list[str]]:
