@@ -8,8 +8,8 @@ locals {
       authority = { source = local.database_ca_file, path = "/etc/eider/authority.pem", mode = "644" }
       }) : name => merge(file, {
       sha256  = filesha256(file.source)
-      key     = "machine/${name}-${filesha256(file.source)}"
-      address = "https://${aws_s3_bucket.main.bucket_regional_domain_name}/machine/${name}-${filesha256(file.source)}"
+      key     = "machine/${name}/${filesha256(file.source)}"
+      address = "https://${aws_s3_bucket.main.bucket_regional_domain_name}/machine/${name}/${filesha256(file.source)}"
     })
   }
 }
@@ -75,12 +75,15 @@ resource "aws_s3_bucket_cors_configuration" "main" {
   }
 }
 
+# Each key is a resource of its own. If one resource changed its key, a failed apply would leave the old object queued for deletion,
+# and going back would upload that object and then delete it.
 resource "aws_s3_object" "machine" {
-  for_each = local.files
+  for_each = { for file in local.files : file.key => file }
   bucket   = aws_s3_bucket.main.id
   key      = each.value.key
   source   = each.value.source
   lifecycle {
+    # An old file is deleted only after the group has stopped launching instances that need it.
     create_before_destroy = true
   }
 }

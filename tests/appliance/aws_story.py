@@ -104,7 +104,6 @@ class Aws(Deployment):
         run("strip", "-o", self.directory / "released", os.environ["EIDER_OLDER"])
         self.remove_data()
         self.stage.variables = self.stage.inputs()
-        self.stage.variables.pop("auto_recover", None)
         self.stage.use_modules(LAST_RELEASE)
         self.apply(self.directory / "released")
 

@@ -11,7 +11,7 @@ from steps import until
 def meet(stage: Stage) -> None:
     """One machine more is wanted, and it meets them all."""
     group = stage.group
-    program = stage.all_planned("aws_s3_object")["program"]["key"]
+    [program] = [key for key in stage.all_planned("aws_s3_object") if key.startswith("machine/program/")]
     stage.bucket.client.put_object(Bucket=stage.bucket.name, Key=program, Body=b"another program")
     stage.bucket.stop()
     group.wanted += 1

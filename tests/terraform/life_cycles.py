@@ -1,6 +1,8 @@
 """Whole life cycles with the real provider."""
 
+import hashlib
 import json
+import re
 import shutil
 import subprocess
 import tomllib
@@ -9,7 +11,7 @@ import zipfile
 from typing import Any
 
 import emulator
-from inputs import ARN, check_configuration, server_options
+from inputs import ARN, EIDER, check_configuration, server_options
 from plans import EVERYTHING, operations
 from rights import Request, listed, refused, unused
 from service import ARM64, CLUSTER, ONE_MACHINE, ROOT, Workspace, program
@@ -194,7 +196,10 @@ class LifeCycles(unittest.TestCase):
 
     def upgrade(self) -> None:
         self.change([*self.deployments], binary=program(self.workspace.folder / "newer", ARM64, b"newer"))
-        machines = ["aws_autoscaling_group.members", "aws_launch_template.machine", 'aws_s3_object.machine["program"]']
+        machines = ["aws_autoscaling_group.members", "aws_launch_template.machine"]
+        for binary in ("arm64", "newer"):
+            digest = hashlib.sha256((self.workspace.folder / binary).read_bytes()).hexdigest()
+            machines.append(f'aws_s3_object.machine["machine/program/{digest}"]')
         machine = ["aws_instance.main", "aws_s3_object.program", "aws_volume_attachment.data", "aws_eip.main"]
         expected = [f"module.{name}.{address}" for name in self.clusters for address in machines]
         expected += [f"module.{name}.module.options.terraform_data.check" for name in self.deployments]
@@ -337,6 +342,40 @@ def permissions(workspace: Workspace, deployment: str) -> set[tuple[str, str]]:
 
 
 class Upgrade(unittest.TestCase):
+    def assert_new_instances_find_their_files(self, workspace: Workspace, *deployments: str) -> None:
+        for name in deployments:
+            [bucket] = workspace.resources("aws_s3_bucket", name).values()
+            downloads = re.findall(r"fetch \S+?/(machine/\S+) (\w+)", workspace.user_data(name))
+            self.assertTrue(downloads)
+            for key, digest in downloads:
+                content = emulator.client("s3").get_object(Bucket=bucket["bucket"], Key=key)["Body"].read()
+                self.assertEqual(hashlib.sha256(content).hexdigest(), digest)
+
+    def test_a_refused_upgrade_is_reverted_or_repeated(self) -> None:
+        workspace = self.enterContext(Workspace())
+        old = {"local_binary": str(EIDER)}
+        new = old | {"binary": program(workspace.folder / "newer", ARM64, b"newer")}
+        # A hook without a secret passes the plan, and fails `eider config check`.
+        bad = new | {"options": {"hooks": [{"name": "crm", "events": ["account"], "url": "https://crm.example.org/"}]}}
+
+        def deploy(reverted: dict[str, Any], repeated: dict[str, Any]) -> None:
+            workspace.deploy({"reverted": reverted, "repeated": repeated, "reverted-one": reverted | {"source": ONE_MACHINE}})
+
+        deploy(old, old)
+        workspace.apply()
+        before = workspace.user_data("reverted")
+
+        deploy(bad, bad)
+        errors = workspace.diagnostics("apply", "-auto-approve", "-parallelism=100")
+        self.assertEqual(["hooks" in error for error in errors], [True] * 3, errors)
+        self.assert_new_instances_find_their_files(workspace, "reverted", "repeated")
+
+        deploy(old, new)
+        workspace.apply()
+        self.assert_new_instances_find_their_files(workspace, "reverted", "repeated", "reverted-one")
+        self.assertEqual(workspace.user_data("reverted"), before)
+        self.assertIn(hashlib.sha256((workspace.folder / "newer").read_bytes()).hexdigest(), workspace.user_data("repeated"))
+
     def test_a_deployment_of_the_last_release_is_kept(self) -> None:
         workspace = self.enterContext(Workspace())
         shutil.rmtree(workspace.folder / "terraform")
@@ -351,10 +390,12 @@ class Upgrade(unittest.TestCase):
         workspace.deploy(deployments)
         plan = workspace.plan()
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
-        self.assertEqual(deleted, [], explain(plan))
+        replaceable = r"\.aws_s3_object\.|\.terraform_data\.check$"
+        self.assertEqual([address for address in deleted if not re.search(replaceable, address)], [], explain(plan))
         self.assertNotRegex(" ".join(changes(plan)), "security_group|aws_s3_bucket|aws_lb_listener|aws_route", explain(plan))
         before = {name: permissions(workspace, name) for name in deployments}
         workspace.apply("plan")
+        self.assert_new_instances_find_their_files(workspace, *deployments)
         for name, old in before.items():
             self.assertEqual(permissions(workspace, name), old)
         for name, values in outputs.items():

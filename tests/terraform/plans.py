@@ -142,7 +142,7 @@ class Plans(unittest.TestCase):
         for deployment in ("everything", "one"):
             records = self.records(f"{deployment}.module.operations", "SRV")
             self.assertEqual(records["_xmpp-client._tcp.example.net"], [f"5 0 5222 xmpp.{deployment}.example.org."])
-            self.assertIn("file-pager", self.planned(deployment, "aws_s3_object"))
+            self.assertIn("/usr/bin/true", [one["source"] for one in self.planned(deployment, "aws_s3_object").values()])
 
     def test_sizes_and_version(self) -> None:
         database = self.planned("existing", "aws_db_instance")["main"]
