@@ -1,14 +1,16 @@
 module "binary" {
   source = "./modules/binary"
   path   = var.binary
+  sha256 = var.binary_sha256
 }
 
 module "options" {
-  source       = "./modules/options"
-  options      = var.options
-  user_data    = local.user_data
-  binary       = var.binary
-  local_binary = var.local_binary
+  source        = "./modules/options"
+  options       = var.options
+  user_data     = local.user_data
+  binary        = var.binary
+  binary_sha256 = var.binary_sha256
+  local_binary  = var.local_binary
 }
 
 module "operations" {
@@ -83,7 +85,7 @@ locals {
     options        = merge(module.operations.options, local.options)
     services       = { for name, service in local.services : name => service if service.listener != "plain" }
     proxy_networks = local.balancer_ranges
-    files          = local.files
+    files          = merge(local.files, module.binary.remote_files)
     ssh_key        = var.ssh_key
     disk           = null
   })

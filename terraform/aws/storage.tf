@@ -3,8 +3,7 @@ locals {
 
   # What a machine fetches at its first start, before it has any program to prove who it is: from the network's endpoint.
   files = {
-    for name, file in merge(module.operations.files, {
-      program   = { source = var.binary, path = "/usr/bin/eider", mode = "755" }
+    for name, file in merge(module.operations.files, module.binary.local_files, {
       authority = { source = local.database_ca_file, path = "/etc/eider/authority.pem", mode = "644" }
       }) : name => merge(file, {
       sha256  = filesha256(file.source)

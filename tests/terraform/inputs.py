@@ -1,6 +1,7 @@
 """The parts of the module that need no provider: the checks of its inputs, and the user data."""
 
 import contextlib
+import functools
 import hashlib
 import http.server
 import io
@@ -60,7 +61,7 @@ class Inputs(unittest.TestCase):
         options = "merge(local.name_options, var.options, local.source_options)"
         arguments = f"options = {options}, ssh_key = var.ssh_key, services = {{}}, proxy_networks = [], files = {{}}"
         value = f'${{templatefile("../inputs/user-data.yaml.tftpl", {{ {arguments}, disk = null }})}}'
-        module = {name: f"${{var.{name}}}" for name in ("options", "binary", "local_binary")}
+        module = {name: f"${{var.{name}}}" for name in ("options", "binary", "binary_sha256", "local_binary")}
         module |= {"source": "../aws/modules/options", "user_data": value}
         self.workspace.configure({"module": {"options": module}, "output": {"user_data": {"value": value}}})
 
@@ -131,6 +132,28 @@ class Inputs(unittest.TestCase):
         read = tomllib.loads(server_options(self.user_data(options=options, binary=str(EIDER))))
         self.assertEqual(read["hosts"][0]["source"]["local_accounts"], ["bot", "anna"])
         self.assertEqual(read["public_name"], "xmpp.example.org")
+
+    def test_a_binary_from_a_url_is_verified_and_checks_the_configuration(self) -> None:
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        # A wrapper, because the debug binary is large.
+        content = f'#!/bin/sh\nexec "{EIDER}" "$@"\n'.encode()
+        (self.workspace.folder / "eider-amd64").write_bytes(content)
+        handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=self.workspace.folder)
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), handler))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+
+        base, digest = f"http://127.0.0.1:{server.server_port}", hashlib.sha256(content).hexdigest()
+        good = {"binary": f"{base}/eider-amd64", "binary_sha256": digest, "options": {"hosts.name": "example.org"}}
+        for mistake, message in [
+            ({"binary": f"{base}/missing-amd64"}, "error: 404"),
+            ({"binary_sha256": "0" * 64}, f"is {digest}, which differs"),
+            ({"options": good["options"] | {"hosts.source.kind": "ldap"}}, "source.ldap"),
+        ]:
+            self.workspace.set_variables(REQUIRED | good | mistake)
+            [error] = self.workspace.diagnostics("apply", "-auto-approve")
+            self.assertIn(message, error)
+        self.user_data(**good)
 
     def test_secrets_in_options_cause_a_warning(self) -> None:
         options = {
@@ -269,6 +292,17 @@ class Binary(unittest.TestCase):
             program(self.file, processor)
             self.workspace.apply()
             self.assertEqual(self.workspace.output("architecture"), name)
+
+    def test_bad_urls_and_checksums_are_refused(self) -> None:
+        for path, sha256, message in [
+            ("https://example.org/eider-amd64", None, "needs binary_sha256"),
+            ("https://example.org/eider_amd64.deb", "0" * 64, "end in amd64 or arm64"),
+            ("https://example.org/eider?token=1&for=amd64", "0" * 64, "no password or query"),
+            ("/usr/bin/true", "0" * 64, "differs from binary_sha256"),
+        ]:
+            self.workspace.configure({"module": {"binary": {"source": f"{CLUSTER}/modules/binary", "path": path, "sha256": sha256}}})
+            [error] = self.workspace.diagnostics("plan")
+            self.assertIn(message, error)
 
     def test_a_binary_of_debian_is_accepted(self) -> None:
         self.file.write_bytes(self.dynamic)

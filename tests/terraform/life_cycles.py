@@ -1,5 +1,6 @@
 """Whole life cycles with the real provider."""
 
+import base64
 import hashlib
 import json
 import re
@@ -200,7 +201,7 @@ class LifeCycles(unittest.TestCase):
         for binary in ("arm64", "newer"):
             digest = hashlib.sha256((self.workspace.folder / binary).read_bytes()).hexdigest()
             machines.append(f'aws_s3_object.machine["machine/program/{digest}"]')
-        machine = ["aws_instance.main", "aws_s3_object.program", "aws_volume_attachment.data", "aws_eip.main"]
+        machine = ["aws_instance.main", "aws_s3_object.program[0]", "aws_volume_attachment.data", "aws_eip.main"]
         expected = [f"module.{name}.{address}" for name in self.clusters for address in machines]
         expected += [f"module.{name}.module.options.terraform_data.check" for name in self.deployments]
         plan = self.workspace.plan()
@@ -375,6 +376,13 @@ class Upgrade(unittest.TestCase):
         self.assert_new_instances_find_their_files(workspace, "reverted", "repeated", "reverted-one")
         self.assertEqual(workspace.user_data("reverted"), before)
         self.assertIn(hashlib.sha256((workspace.folder / "newer").read_bytes()).hexdigest(), workspace.user_data("repeated"))
+
+        remote = {"binary": "https://downloads.example.org/eider-linux-arm64", "binary_sha256": "0" * 64}
+        deploy(remote, new)
+        planned = {one["address"]: one["change"]["after"] for one in workspace.plan("-refresh=false")["resource_changes"]}
+        cluster = base64.b64decode(planned["module.reverted.aws_launch_template.machine"]["user_data"]).decode()
+        for user_data in (cluster, planned["module.reverted-one.aws_instance.main"]["user_data"]):
+            self.assertEqual(re.findall(r"fetch (.*) (.*) /usr/bin/eider 755", user_data), [tuple(remote.values())])
 
     def test_a_deployment_of_the_last_release_is_kept(self) -> None:
         workspace = self.enterContext(Workspace())

@@ -12,14 +12,16 @@ terraform {
 module "binary" {
   source = "../../modules/binary"
   path   = var.binary
+  sha256 = var.binary_sha256
 }
 
 module "options" {
-  source       = "../../modules/options"
-  options      = var.options
-  user_data    = local.user_data
-  binary       = var.binary
-  local_binary = var.local_binary
+  source        = "../../modules/options"
+  options       = var.options
+  user_data     = local.user_data
+  binary        = var.binary
+  binary_sha256 = var.binary_sha256
+  local_binary  = var.local_binary
 }
 
 module "operations" {
@@ -84,9 +86,8 @@ locals {
     "hosts.source.local_accounts" = try(distinct(concat(local.local_accounts, [local.first_user])), local.local_accounts)
   }
 
-  program = { source = var.binary, path = "/usr/bin/eider", mode = "755" }
   files = {
-    for name, file in merge(module.operations.files, { program = local.program }) :
+    for name, file in merge(module.operations.files, module.binary.local_files) :
     name => merge(file, {
       sha256  = filesha256(file.source)
       key     = "machine/${name}-${filesha256(file.source)}"
@@ -108,7 +109,7 @@ locals {
     }, module.options.overrides, local.source_options)
     services       = local.services
     proxy_networks = []
-    files          = local.files
+    files          = merge(local.files, module.binary.remote_files)
     ssh_key        = var.ssh_key
     # As Debian names it by the id of the volume.
     disk = "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${replace(aws_ebs_volume.data.id, "-", "")}"
@@ -244,6 +245,7 @@ resource "aws_s3_object" "machine" {
 }
 
 resource "aws_s3_object" "program" {
+  count  = length(module.binary.local_files)
   bucket = aws_s3_bucket.program.id
   key    = local.files.program.key
   source = var.binary

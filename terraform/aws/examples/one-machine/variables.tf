@@ -21,12 +21,18 @@ variable "restore_snapshot" {
 }
 
 variable "binary" {
-  description = "The path of the Eider binary for Linux on arm64."
+  description = "The path or URL of the Eider binary for Linux on arm64."
   type        = string
   validation {
-    condition     = fileexists(var.binary)
+    condition     = strcontains(var.binary, "://") || try(fileexists(var.binary), false)
     error_message = "There is no such file."
   }
+}
+
+variable "binary_sha256" {
+  description = "The SHA-256 checksum of the binary, as in a release's SHA256SUMS. It is required if `binary` is a URL."
+  type        = string
+  default     = null
 }
 
 variable "agree_terms" {

@@ -1,13 +1,36 @@
 # Reads the ELF headers of the server binary, and refuses a binary that cannot run on Debian 13.
-# The language reads binary files only as base64, so the bytes are decoded here.
+# The language reads binary files only as base64, so the bytes are decoded here. A URL is not read during the plan,
+# so its name gives the architecture.
 
 variable "path" {
-  description = "The path of the binary."
+  description = "The path or URL of the binary."
   type        = string
+  validation {
+    # The URL becomes part of a shell command in the user data, which is not secret.
+    condition     = !strcontains(var.path, "://") || can(regex("^https?://[\\w.~:/%+=-]+(amd64|arm64)$", var.path))
+    error_message = "The URL of the binary must use HTTP or HTTPS, end in amd64 or arm64, and have no password or query."
+  }
+}
+
+variable "sha256" {
+  description = "The checksum of the binary."
+  type        = string
+  default     = null
+  validation {
+    condition     = !strcontains(var.path, "://") || can(regex("^[0-9a-f]{64}$", var.sha256))
+    error_message = "A binary from a URL needs binary_sha256: 64 hexadecimal digits in lower case."
+  }
+  validation {
+    condition     = var.sha256 == null || try(filesha256(var.path) == var.sha256, true)
+    error_message = "The checksum of ${var.path} differs from binary_sha256."
+  }
 }
 
 locals {
-  content = filebase64(var.path)
+  is_url    = strcontains(var.path, "://")
+  installed = { path = "/usr/bin/eider", mode = "755" }
+
+  content = local.is_url ? "" : filebase64(var.path)
   digits  = { for value, digit in split("", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/") : digit => value }
 
   # The file header and the first 17 program headers, padded with zeros. Each byte spans two base64 digits.
@@ -56,10 +79,10 @@ locals {
 
 output "architecture" {
   description = "x86-64 or arm64."
-  value       = try(local.machine.architecture, null)
+  value       = local.is_url ? (endswith(var.path, "arm64") ? "arm64" : "x86-64") : try(local.machine.architecture, null)
 
   precondition {
-    condition     = local.machine != null
+    condition     = local.is_url || local.machine != null
     error_message = "${var.path} is not a Linux binary for x86-64 or arm64."
   }
   precondition {
@@ -70,4 +93,14 @@ output "architecture" {
     condition     = length(local.newer_glibc) == 0
     error_message = "${var.path} needs glibc ${join(" and ", local.newer_glibc)}, but Debian 13 has 2.41. Use a static binary."
   }
+}
+
+output "local_files" {
+  description = "The binary, if it has to be uploaded to the bucket."
+  value       = local.is_url ? {} : { program = merge(local.installed, { source = var.path }) }
+}
+
+output "remote_files" {
+  description = "The binary, if instances download it from its URL."
+  value       = local.is_url ? { program = merge(local.installed, { address = var.path, sha256 = var.sha256 }) } : {}
 }

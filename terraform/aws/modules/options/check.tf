@@ -5,8 +5,14 @@ variable "user_data" {
 }
 
 variable "binary" {
-  description = "The binary of the instances. If it cannot run on this machine, the check is skipped."
+  description = "The path or URL of the instances' binary. If it cannot run on this machine, the check is skipped."
   type        = string
+}
+
+variable "binary_sha256" {
+  description = "The checksum that a binary from a URL must have."
+  type        = string
+  default     = null
 }
 
 variable "local_binary" {
@@ -16,13 +22,24 @@ variable "local_binary" {
 }
 
 locals {
+  is_url = strcontains(var.binary, "://")
+
   check_script = <<-EOT
-    if [ "$OPTIONAL" = true ] && ! "$BINARY" --version >/dev/null 2>&1; then
-      echo "The configuration is not checked, because $BINARY does not run on this machine. Set local_binary."
-      exit 0
-    fi
     directory=$(mktemp -d) && cd "$directory" || exit 1
     trap 'rm -r "$directory"' EXIT
+    if [ -n "$URL" ]; then
+      curl --fail --silent --show-error --location --retry 3 --max-time 900 --output eider "$URL" || exit 1
+      found=$({ sha256sum eider 2>/dev/null || shasum -a 256 eider; } | cut -c 1-64)
+      if [ "$found" != "$SHA256" ]; then
+        echo "The checksum of $URL is $found, which differs from binary_sha256."
+        exit 1
+      fi
+      chmod +x eider
+    fi
+    if [ "$OPTIONAL" = true ] && ! "$BINARY" --version >/dev/null 2>&1; then
+      echo "The configuration is not checked, because the binary does not run on this machine. Set local_binary."
+      exit 0
+    fi
     printf %s "$CONFIGURATION" >eider.toml
     env -i AWS_EC2_METADATA_DISABLED=true "$BINARY" --config eider.toml config check --no-files >/dev/null
   EOT
@@ -35,7 +52,9 @@ resource "terraform_data" "check" {
     quiet   = true
     command = startswith(abspath(path.root), "/") ? local.check_script : "echo The configuration is not checked on Windows."
     environment = {
-      BINARY        = abspath(coalesce(var.local_binary, var.binary))
+      URL           = local.is_url ? var.binary : ""
+      SHA256        = local.is_url ? var.binary_sha256 : ""
+      BINARY        = local.is_url && var.local_binary == null ? "./eider" : abspath(coalesce(var.local_binary, var.binary))
       OPTIONAL      = var.local_binary == null
       CONFIGURATION = replace(yamldecode(var.user_data).write_files[0].content, "{{ ds.meta_data.public_ipv4 }}", "198.51.100.1")
     }
