@@ -21,6 +21,7 @@ module "operations" {
   architecture       = local.machine.image
   admin_port         = local.admin_port
   srv_records        = local.srv_records
+  ssh_endpoint       = length(aws_security_group.ssh) > 0
   session_manager    = var.session_manager
   admin_networks     = var.admin_networks
   log_retention_days = var.log_retention_days

@@ -2,12 +2,12 @@ output "first_login" {
   description = "The first account, and the command that shows its password."
   value = {
     account  = "${var.administrator}@${var.domain}"
-    password = "aws secretsmanager get-secret-value --secret-id ${aws_secretsmanager_secret.all["password"].arn} --query SecretString --output text"
+    password = "aws secretsmanager get-secret-value --secret-id ${aws_secretsmanager_secret.all["password"].arn} --query SecretString --output text --region ${data.aws_region.here.region}"
   }
 }
 
 output "commands" {
-  description = "Commands for the log and, with session_manager, for a shell, a login link and a tunnel to the console."
+  description = "Commands for the log and, with ssh_key or session_manager, for a shell and the console."
   value       = module.operations.commands
 }
 
@@ -19,14 +19,14 @@ output "console_url" {
 output "startup" {
   description = "Commands that wait for the service, and show why a launch failed. `apply` ends before the instances serve."
   value = {
-    wait     = "aws elbv2 wait target-in-service --target-group-arn ${aws_lb_target_group.service["starttls"].arn}"
-    launches = "aws autoscaling describe-scaling-activities --auto-scaling-group-name ${local.name} --max-items 5"
+    wait     = "aws elbv2 wait target-in-service --target-group-arn ${aws_lb_target_group.service["starttls"].arn} --region ${data.aws_region.here.region}"
+    launches = "aws autoscaling describe-scaling-activities --auto-scaling-group-name ${local.name} --max-items 5 --region ${data.aws_region.here.region}"
   }
 }
 
 output "replacement" {
   description = "The command that shows how far the replacement of machines is: `apply` ends before it does."
-  value       = "aws autoscaling describe-instance-refreshes --auto-scaling-group-name ${local.name} --max-records 1"
+  value       = "aws autoscaling describe-instance-refreshes --auto-scaling-group-name ${local.name} --max-records 1 --region ${data.aws_region.here.region}"
 }
 
 output "host_meta" {

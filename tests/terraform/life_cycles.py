@@ -352,6 +352,14 @@ class Upgrade(unittest.TestCase):
                 content = emulator.client("s3").get_object(Bucket=bucket["bucket"], Key=key)["Body"].read()
                 self.assertEqual(hashlib.sha256(content).hexdigest(), digest)
 
+    def assert_output_is_kept(self, old: Any, new: Any) -> None:
+        """An object can gain keys, and a command its region."""
+        if isinstance(old, dict):
+            for key, value in old.items():
+                self.assert_output_is_kept(value, new[key])
+        else:
+            self.assertIn(new, [old, f"{old} --region {emulator.REGION}"])
+
     def test_a_refused_upgrade_is_reverted_or_repeated(self) -> None:
         workspace = self.enterContext(Workspace())
         old = {"local_binary": str(EIDER)}
@@ -389,7 +397,8 @@ class Upgrade(unittest.TestCase):
         shutil.rmtree(workspace.folder / "terraform")
         released = subprocess.run(["git", "archive", LAST_RELEASE, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "--extract"], cwd=workspace.folder, input=released.stdout, check=True)
-        deployments = {"old": {}, "old-everything": EVERYTHING, "old-one": {"source": ONE_MACHINE}}
+        one = {"source": ONE_MACHINE, "session_manager": True, "ssh_key": EVERYTHING["ssh_key"]}
+        deployments = {"old": {}, "old-everything": EVERYTHING | {"archive_databases": {"one": {}}}, "old-one": one}
         workspace.deploy(deployments)
         workspace.apply()
         outputs = {name: workspace.output(name) for name in deployments}
@@ -407,7 +416,7 @@ class Upgrade(unittest.TestCase):
         for name, old in before.items():
             self.assertEqual(permissions(workspace, name), old)
         for name, values in outputs.items():
-            self.assertEqual({key: workspace.output(name)[key] for key in values}, values)
+            self.assert_output_is_kept(values, workspace.output(name))
         plan = workspace.plan()
         self.assertEqual(changes(plan), {}, explain(plan))
 

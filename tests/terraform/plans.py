@@ -11,6 +11,7 @@ from service import ONE_MACHINE, ROOT, X86_64, Workspace, program
 
 TOPIC = "arn:aws:sns:eu-central-1:123456789012:operators"
 EVERYTHING = {"reader": True, "nat": True, "whole_domain": True, "ssh_key": "ssh-ed25519 AAAA you@example.org"}
+ONLY_SSH = {"ssh_key": EVERYTHING["ssh_key"], "session_manager": False}
 
 CHOICES = {
     "members_min": 5,
@@ -58,7 +59,7 @@ class Plans(unittest.TestCase):
                     "restore_point_in_time": {"source": "eider-1"},
                 }
                 | CHOICES,
-                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True} | operations(),
+                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True} | operations() | ONLY_SSH,
             }
         )
         # A plan begins with the checks of `tofu validate`, and reports their warnings.
@@ -131,7 +132,8 @@ class Plans(unittest.TestCase):
             networks = {one["cidr_ipv4"] or one["cidr_ipv6"] for one in rules if one["to_port"] == 5280} - {None}
             self.assertEqual(networks, {"203.0.113.0/24"} if is_open else set())
             commands = self.plan["output_changes"][deployment]["after"]["commands"]
-            self.assertCountEqual(commands, ["logs", "login", "shell", "tunnel"] if is_open else ["logs"])
+            expected = {"everything": ["login", "shell", "tunnel", "ssh", "console"], "one": ["ssh", "console"]}
+            self.assertCountEqual(commands, ["logs", *expected.get(deployment, [])])
         self.assertEqual(self.planned("everything", "aws_lb_listener")["admin"]["port"], 5280)
 
     def test_logs(self) -> None:
@@ -212,9 +214,18 @@ class Plans(unittest.TestCase):
         self.assertEqual([name for name in associations if name.startswith("machines-")], [])
 
     def test_ssh_is_not_open_to_the_internet(self) -> None:
-        self.assertEqual(len(self.planned("everything", "aws_ec2_instance_connect_endpoint")), 1)
-        rules = self.planned("everything", "aws_vpc_security_group_ingress_rule").values()
-        self.assertEqual([(one["cidr_ipv4"], one["cidr_ipv6"]) for one in rules if one["to_port"] == 22], [(None, None)])
+        for deployment, count in [("default", 0), ("everything", 1), ("one", 1)]:
+            self.assertEqual(len(self.planned(deployment, "aws_ec2_instance_connect_endpoint")), count)
+        rules = [one["change"]["after"] for one in self.plan["resource_changes"] if one["type"].endswith("_ingress_rule")]
+        self.assertEqual([(one["cidr_ipv4"], one["cidr_ipv6"]) for one in rules if one["to_port"] == 22], [(None, None)] * 2)
+
+    def test_printed_commands_need_no_region_from_the_shell(self) -> None:
+        files = [*ROOT.glob("terraform/**/*.tf"), *ROOT.glob("docs/deploy/aws*.md")]
+        text = "".join(file.read_text() for file in files).replace("\\\n", "")
+        # IAM and Route 53 are global.
+        commands = re.findall(r"(?m)(?:^|[\"'(`])aws (?!iam|route53)\w.*", text)
+        self.assertTrue(commands)
+        self.assertEqual([command for command in commands if "--region" not in command], [])
 
     def test_the_public_ports_are_those_of_the_server(self) -> None:
         """Both layouts forward TCP, and so all routes."""

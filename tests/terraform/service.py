@@ -51,7 +51,7 @@ class Workspace:
 
     def copy_modules(self) -> None:
         shutil.rmtree(self.folder / "terraform", ignore_errors=True)
-        ignore = shutil.ignore_patterns(".terraform*", "*.tfstate*", "*.tfvars*")
+        ignore = shutil.ignore_patterns(".terraform*", "*.tfstate*", "*.tfvars*", "provider.tf", "backend.tf")
         shutil.copytree(ROOT / "terraform", self.folder / "terraform", ignore=ignore)
         (self.folder / "server").mkdir(exist_ok=True)
         shutil.copy(ROOT / "server/options.schema.json", self.folder / "server")

@@ -32,6 +32,7 @@ module "operations" {
   architecture       = "arm64"
   admin_port         = local.admin_port
   srv_records        = local.records
+  ssh_endpoint       = length(aws_security_group.ssh) > 0
   session_manager    = var.session_manager
   admin_networks     = var.admin_networks
   log_retention_days = var.log_retention_days
@@ -412,7 +413,7 @@ resource "aws_route53_record" "service" {
 }
 
 output "commands" {
-  description = "Commands for the log and, with session_manager, for a shell, a login link and a tunnel to the console."
+  description = "Commands for the log and, with ssh_key or session_manager, for a shell and the console."
   value       = module.operations.commands
 }
 
@@ -428,5 +429,5 @@ output "data_volume" {
 
 output "first_password" {
   description = "The command that shows the password of the first account."
-  value       = "aws secretsmanager get-secret-value --secret-id ${aws_secretsmanager_secret.password.arn} --query SecretString --output text"
+  value       = "aws secretsmanager get-secret-value --secret-id ${aws_secretsmanager_secret.password.arn} --query SecretString --output text --region ${data.aws_region.here.region}"
 }

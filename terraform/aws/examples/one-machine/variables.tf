@@ -128,11 +128,7 @@ variable "disk_gib" {
 }
 
 variable "ssh_key" {
-  description = "A public SSH key for ssh and scp through Session Manager. No port is opened."
+  description = "A public SSH key for logging in: through Session Manager if that is on, or else an EC2 Instance Connect Endpoint."
   type        = string
   default     = null
-  validation {
-    condition     = var.ssh_key == null || var.session_manager
-    error_message = "SSH reaches the instance through Session Manager. Set session_manager to true."
-  }
 }

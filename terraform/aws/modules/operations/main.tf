@@ -21,12 +21,16 @@ locals {
   zones = merge(var.additional_domains, { (var.domain) = var.zone_id })
 
   # Always the same instance, because a login link works only on the member that printed it.
-  session = join(" ", [
-    "aws ssm start-session --region ${local.region} --target $(aws ec2 describe-instances --region ${local.region}",
+  instance = join(" ", [
+    "$(aws ec2 describe-instances --region ${local.region}",
     "--filters Name=tag:Name,Values=${var.name} Name=instance-state-name,Values=running",
     "--query 'min(Reservations[].Instances[].InstanceId)' --output text)",
   ])
+  session      = "aws ssm start-session --region ${local.region} --target ${local.instance}"
   tunnel_ports = "portNumber=${var.admin_port},localPortNumber=${var.admin_port}"
+  ssh          = "ssh -o ProxyCommand='aws ec2-instance-connect open-tunnel --region ${local.region} --instance-id %h'"
+  login_link   = "sudo -u eider eider console --url http://127.0.0.1:${var.admin_port}"
+  ssh_forward  = "-o ExitOnForwardFailure=yes -L ${var.admin_port}:127.0.0.1:${var.admin_port}"
 }
 
 resource "aws_cloudwatch_log_group" "main" {
@@ -108,10 +112,16 @@ output "statements" {
   )
 }
 
+# They contain no double quotes or backslashes, which `tofu output` would escape.
 output "commands" {
   description = "Commands for the operator's shell."
   value = merge(
     local.has_logs ? { logs = "aws logs tail ${local.log_group} --region ${local.region} --since 1h --follow" } : {},
+    !var.ssh_endpoint ? {} : {
+      ssh = "${local.ssh} admin@${local.instance}"
+      # The endpoint closes a connection after an hour.
+      console = "${local.ssh} -t ${local.ssh_forward} admin@${local.instance} '${local.login_link} && sleep 1h'"
+    },
     !var.session_manager ? {} : {
       shell  = local.session
       login  = "${local.session} --document-name AWS-StartInteractiveCommand --parameters 'command=sudo -u eider eider console'"

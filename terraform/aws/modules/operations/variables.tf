@@ -33,6 +33,11 @@ variable "session_manager" {
   type        = bool
 }
 
+variable "ssh_endpoint" {
+  description = "Whether an EC2 Instance Connect Endpoint leads to the instances."
+  type        = bool
+}
+
 variable "admin_networks" {
   description = "CIDR blocks that may reach the console, the API and the metrics on port 5280."
   type        = list(string)

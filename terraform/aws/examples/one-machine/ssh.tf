@@ -1,0 +1,39 @@
+# SSH through an EC2 Instance Connect Endpoint, which needs no agent. With Session Manager, SSH uses that instead.
+locals {
+  ssh_endpoint = var.session_manager ? false : var.ssh_key != null
+}
+
+resource "aws_ec2_instance_connect_endpoint" "ssh" {
+  count              = local.ssh_endpoint ? 1 : 0
+  subnet_id          = aws_subnet.main.id
+  security_group_ids = [aws_security_group.ssh[0].id]
+  tags               = local.tags
+}
+
+resource "aws_security_group" "ssh" {
+  count       = local.ssh_endpoint ? 1 : 0
+  name        = "${local.name}-ssh"
+  description = "EC2 Instance Connect Endpoint"
+  vpc_id      = aws_vpc.main.id
+  tags        = { Name = "${local.name} ssh" }
+}
+
+resource "aws_vpc_security_group_egress_rule" "ssh" {
+  count                        = local.ssh_endpoint ? 1 : 0
+  security_group_id            = aws_security_group.ssh[0].id
+  referenced_security_group_id = aws_security_group.machine.id
+  description                  = "ssh"
+  ip_protocol                  = "tcp"
+  from_port                    = 22
+  to_port                      = 22
+}
+
+resource "aws_vpc_security_group_ingress_rule" "ssh" {
+  count                        = local.ssh_endpoint ? 1 : 0
+  security_group_id            = aws_security_group.machine.id
+  referenced_security_group_id = aws_security_group.ssh[0].id
+  description                  = "ssh"
+  ip_protocol                  = "tcp"
+  from_port                    = 22
+  to_port                      = 22
+}
