@@ -15,6 +15,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # A job that stays pending would otherwise never fail, and would block all later ones.
+      activeDeadlineSeconds: 43200
       template:
         metadata:
           # Not the servers' labels, by which the Services and the disruption budget would select this pod.
@@ -38,7 +40,9 @@ spec:
           {{- toYaml . | nindent 10 }}
           {{- end }}
           containers:
-            - {{- include "eider.container" . | nindent 14 }}
+            - {{- omit (include "eider.container" . | fromYaml) "resources" | toYaml | nindent 14 }}
+              # Not the server's requests, which may not fit on its node twice. The server writes the backup, and the job copies it.
+              resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {cpu: 500m, memory: 512Mi}}
               args:
                 - backup
                 - --keep={{ int (.Values.backup.keep | default 14) }}

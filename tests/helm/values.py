@@ -169,6 +169,11 @@ def check(eider: Path, directory: Path) -> None:
         refused([*LEAST, "--set=maintenance.enabled=true,maintenance.pod=1"], "less than 1")
         refused([*LEAST, r"--set=pod.labels.app\.kubernetes\.io/name=chat"], "pod.labels cannot change")
         refused([*LEAST, "--set=volume.size=10GB"], "/volume/size")
+    with step("jobs do not request the server's resources again, and have a deadline"):
+        rendered = run("helm", "template", "eider", CHART, *LEAST, backups, "--set=pod.container.resources.requests.memory=7Gi")
+        jobs = [one for one in rendered.split("\n---\n") if re.search("(?m)^kind: (Cron)?Job$", one)]
+        assert len(jobs) == 2 and "7Gi" in rendered, rendered
+        assert all("7Gi" not in job and "activeDeadlineSeconds" in job for job in jobs), jobs
     with step("the pods' ports, which probes and policy name, and the members' Service follow the options"):
         rendered = run("helm", "template", "eider", CHART, *LEAST, "--set=config.cluster.port=7000,config.listeners.health.port=7001")
         assert "members, containerPort: 7000" in rendered and "health, containerPort: 7001" in rendered
