@@ -24,6 +24,7 @@ metadata:
   labels:
     {{- include "eider.labels" . | nindent 4 }}
   annotations:
+    # Not pre-rollback: if that hook fails, Helm leaves the release pending, and refuses all upgrades.
     helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed

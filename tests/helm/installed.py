@@ -1,5 +1,6 @@
 """The chart in a Kubernetes: one server through upgrades."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -209,3 +210,23 @@ def check_operations(release: Release) -> None:
         [claim] = release.kubernetes.list("/api/v1/namespaces/one/persistentvolumeclaims")
         assert claim["spec"]["resources"]["requests"]["storage"] == "20Gi"
         assert release.ids() == before
+
+
+def check_failed_upgrades(release: Release) -> None:
+    """Follows "If an upgrade fails" in docs/deploy/kubernetes.md."""
+    good = str(json.loads(release.helm("history", "--output=json"))[-1]["revision"])
+    before, messages = release.ids(), release.chat().archive()
+    with step("an upgrade is refused twice: the server keeps running"):
+        for _ in range(2):
+            assert "config-check" in release.upgrade("--no-hooks=false", "--set=config.login.deadline_seconds=soon", fails=True)
+        assert release.ids() == before
+    with step("an upgrade to a missing image is rolled back: a new pod has the messages"):
+        release.upgrade("--set=image=localhost/eider:missing,imagePullPolicy=Never")
+        until("the new pod cannot start", lambda: "ErrImageNeverPull" in str(release.pods()))
+        release.helm("rollback", good)
+        release.settled()
+        assert release.chat().archive() == messages
+    with step("the refused upgrade is corrected and repeated"):
+        release.upgrade("--no-hooks=false", "--set=config.login.deadline_seconds=90")
+        release.settled()
+        assert release.chat().archive() == messages

@@ -71,6 +71,7 @@ def check_releases(kubernetes: Kubernetes, eider: Path, directory: Path, is_shor
     one = installed.check_upgrade(kubernetes, released_image)
     if not is_short:
         installed.check_operations(one)
+        installed.check_failed_upgrades(one)
     recovery.check_restore(one)
     if not is_short:
         recovery.check_scheduled_backup(one)
