@@ -1,7 +1,7 @@
 # `checkov -d .` finds nothing to say but this, each for its reason.
 framework: [terraform]
 skip-check:
-  # Keys: AWS encrypts everything with its own. Keys of yours cost extra, and machines would need rights for them.
+  # Keys: AWS encrypts everything with its own, unless kms_key is set.
   - CKV_AWS_145 # buckets
   - CKV_AWS_149 # secrets
   - CKV_AWS_158 # the log

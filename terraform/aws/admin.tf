@@ -13,6 +13,7 @@ resource "aws_vpc_security_group_ingress_rule" "admin" {
   to_port           = local.admin_port
   cidr_ipv4         = strcontains(each.key, ":") ? null : each.key
   cidr_ipv6         = strcontains(each.key, ":") ? each.key : null
+  tags              = var.tags
 }
 
 resource "aws_lb_listener" "admin" {
@@ -20,6 +21,7 @@ resource "aws_lb_listener" "admin" {
   load_balancer_arn = aws_lb.main.arn
   protocol          = "TCP"
   port              = local.admin_port
+  tags              = var.tags
   default_action {
     type             = "forward"
     target_group_arn = aws_lb_target_group.admin[0].arn
@@ -33,7 +35,7 @@ resource "aws_lb_target_group" "admin" {
   protocol             = "TCP"
   port                 = local.admin_port
   deregistration_delay = 10
-  tags                 = { Name = "${local.name} admin" }
+  tags                 = merge(var.tags, { Name = "${local.name} admin" })
   # This listener accepts no PROXY header, but login limits and the audit log need the client's address.
   preserve_client_ip = "true"
 

@@ -36,26 +36,35 @@ resource "aws_db_instance" "archive" {
   allocated_storage     = each.value.gib
   max_allocated_storage = each.value.max_gib
   storage_encrypted     = true
+  kms_key_id            = local.kms_key_arn
 
   multi_az                    = var.multi_az
-  auto_minor_version_upgrade  = true
+  apply_immediately           = var.apply_immediately
+  auto_minor_version_upgrade  = local.auto_minor_upgrade
   allow_major_version_upgrade = true
   maintenance_window          = var.maintenance_window
   backup_window               = var.backup_window
   backup_retention_period     = var.backup_retention_days
   copy_tags_to_snapshot       = true
   deletion_protection         = var.deletion_protection
-  tags                        = { Name = "${local.name} archive ${each.key}" }
+  tags                        = merge(var.tags, { Name = "${local.name} archive ${each.key}" })
 
   # The secret's name has a unique suffix, so an entry can be removed, added and removed again. The reference also keeps the secret
   # if RDS refuses to delete the database: members cannot start without it.
   final_snapshot_identifier = replace("${aws_secretsmanager_secret.archive[each.key].name}-last", "/[.-]+/", "-")
+
+  lifecycle {
+    # Another key would replace the database.
+    ignore_changes = [kms_key_id]
+  }
 }
 
 resource "aws_secretsmanager_secret" "archive" {
   for_each    = var.archive_databases
   name_prefix = "${local.name}-archive-${each.key}-dsn-"
   description = "the URL of the archive database ${each.key} of ${local.name}"
+  kms_key_id  = local.kms_key_arn
+  tags        = var.tags
 }
 
 resource "aws_secretsmanager_secret_version" "archive" {

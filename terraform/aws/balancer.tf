@@ -15,6 +15,7 @@ resource "aws_lb_listener" "service" {
   port              = each.value.port
   # The server looks after clients that have been silent for 5 minutes; here they must not have been forgotten by then.
   tcp_idle_timeout_seconds = 1200
+  tags                     = var.tags
   default_action {
     type             = "forward"
     target_group_arn = aws_lb_target_group.service[each.key].arn
@@ -27,7 +28,7 @@ resource "aws_lb_target_group" "service" {
   vpc_id      = local.vpc_id
   protocol    = "TCP"
   port        = each.value.port
-  tags        = { Name = "${local.name} ${each.key}" }
+  tags        = merge(var.tags, { Name = "${local.name} ${each.key}" })
 
   # The header tells the client's address. It has to come from the balancer's own, the only ones that are believed. The plain port
   # does nothing that depends on it, and takes none.

@@ -30,4 +30,5 @@ resource "aws_vpc_security_group_ingress_rule" "calls" {
   from_port         = each.value.first
   to_port           = each.value.last
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }

@@ -10,6 +10,9 @@ locals {
   # the password is one of ours.
   database_secret = var.reader ? aws_secretsmanager_secret.all["database"].arn : aws_db_instance.main.master_user_secret[0].secret_arn
 
+  # If RDS upgraded a pinned minor version, the next apply would attempt a downgrade.
+  auto_minor_upgrade = !strcontains(var.postgres_version, ".")
+
   database_ca_file = coalesce(var.database_ca_file, "${path.module}/authority.pem")
   restores         = var.restore_snapshot != null || var.restore_point_in_time != null
 }
@@ -32,8 +35,20 @@ data "aws_region" "here" {
   }
 }
 
-# Its random ID gives each deployment's final snapshot a name of its own.
-resource "terraform_data" "deployment" {}
+# Its random ID gives each deployment's final snapshot a name of its own. It also records the KMS key of the first apply.
+resource "terraform_data" "deployment" {
+  input = one(var.kms_key[*].arn)
+  lifecycle {
+    ignore_changes = [input]
+    postcondition {
+      condition     = self.input == one(var.kms_key[*].arn)
+      error_message = <<-EOT
+        kms_key cannot change, because RDS cannot change the key of a database. This deployment was created with
+        ${coalesce(self.input, "no kms_key")}. See "Your own KMS key" in docs/deploy/aws.md.
+      EOT
+    }
+  }
+}
 
 resource "aws_db_subnet_group" "main" {
   name       = local.name
@@ -52,19 +67,22 @@ resource "aws_db_instance" "main" {
   vpc_security_group_ids = [aws_security_group.all["database"].id]
   ca_cert_identifier     = "rds-ca-rsa2048-g1"
 
-  manage_master_user_password = var.reader ? null : true
-  password_wo                 = var.reader ? jsondecode(ephemeral.aws_secretsmanager_secret_version.database[0].secret_string).password : null
-  password_wo_version         = var.reader ? local.secret_version : null
+  manage_master_user_password   = var.reader ? null : true
+  master_user_secret_kms_key_id = var.reader ? null : local.kms_key_arn
+  password_wo                   = var.reader ? jsondecode(ephemeral.aws_secretsmanager_secret_version.database[0].secret_string).password : null
+  password_wo_version           = var.reader ? local.secret_version : null
 
   # It grows by itself.
   storage_type          = "gp3"
   allocated_storage     = local.restores ? null : var.database_gib
   max_allocated_storage = var.database_max_gib
   storage_encrypted     = true
+  kms_key_id            = local.kms_key_arn
 
   # A standby in another zone has each commit before it is acknowledged.
   multi_az                    = var.multi_az
-  auto_minor_version_upgrade  = true
+  apply_immediately           = var.apply_immediately
+  auto_minor_version_upgrade  = local.auto_minor_upgrade
   allow_major_version_upgrade = true
   maintenance_window          = var.maintenance_window
   backup_window               = var.backup_window
@@ -86,8 +104,8 @@ resource "aws_db_instance" "main" {
   }
 
   lifecycle {
-    # Otherwise setting or removing a restore input would delete the database.
-    ignore_changes = [snapshot_identifier, restore_to_point_in_time]
+    # Otherwise setting or removing a restore input would delete the database. A restored one keeps the key of its backup.
+    ignore_changes = [snapshot_identifier, restore_to_point_in_time, kms_key_id]
     postcondition {
       condition = (var.restore_snapshot == null || self.snapshot_identifier == var.restore_snapshot) && alltrue([
         for point in var.restore_point_in_time[*] : anytrue([
@@ -109,18 +127,20 @@ resource "terraform_data" "reader_source" {
 }
 
 resource "aws_db_instance" "reader" {
-  count                  = var.reader ? 1 : 0
-  identifier_prefix      = "eider-reader-"
-  replicate_source_db    = aws_db_instance.main.identifier
-  instance_class         = var.database_type
-  vpc_security_group_ids = [aws_security_group.all["database"].id]
-  ca_cert_identifier     = aws_db_instance.main.ca_cert_identifier
-  maintenance_window     = var.maintenance_window
-  storage_encrypted      = true
-  max_allocated_storage  = var.database_max_gib
-  copy_tags_to_snapshot  = true
-  skip_final_snapshot    = true # it has nothing of its own
-  tags                   = { Name = "${local.name} reader" }
+  count                      = var.reader ? 1 : 0
+  identifier_prefix          = "eider-reader-"
+  replicate_source_db        = aws_db_instance.main.identifier
+  instance_class             = var.database_type
+  vpc_security_group_ids     = [aws_security_group.all["database"].id]
+  ca_cert_identifier         = aws_db_instance.main.ca_cert_identifier
+  apply_immediately          = var.apply_immediately
+  auto_minor_version_upgrade = local.auto_minor_upgrade
+  maintenance_window         = var.maintenance_window
+  storage_encrypted          = true
+  max_allocated_storage      = var.database_max_gib
+  copy_tags_to_snapshot      = true
+  skip_final_snapshot        = true # it has nothing of its own
+  tags                       = merge(var.tags, { Name = "${local.name} reader" })
 
   lifecycle {
     replace_triggered_by = [terraform_data.reader_source]

@@ -18,4 +18,5 @@ resource "aws_vpc_security_group_ingress_rule" "file_proxy" {
   from_port         = local.file_proxy_port
   to_port           = local.file_proxy_port
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }

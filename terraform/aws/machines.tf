@@ -25,8 +25,10 @@ module "operations" {
   session_manager    = var.session_manager
   admin_networks     = var.admin_networks
   log_retention_days = var.log_retention_days
+  kms_key_arn        = local.kms_key_arn
   additional_domains = var.additional_domains
   files              = var.files
+  tags               = var.tags
 }
 
 moved {
@@ -34,7 +36,12 @@ moved {
   to   = module.options.terraform_data.options
 }
 
+data "aws_default_tags" "provider" {}
+
 locals {
+  # The provider applies its default tags neither to a group nor to the resources that the group launches.
+  instance_tags = merge(data.aws_default_tags.provider.tags, local.tags)
+
   machine = {
     "x86-64" = { image = "amd64", type = "t3.small" }
     "arm64"  = { image = "arm64", type = "t4g.small" }
@@ -93,18 +100,25 @@ locals {
 }
 
 data "aws_ami" "debian" {
-  owners      = ["136693071363"] # Debian, see https://wiki.debian.org/Cloud/AmazonEC2Image
-  most_recent = true
+  owners             = var.ami_id == null ? ["136693071363"] : null # Debian, see https://wiki.debian.org/Cloud/AmazonEC2Image
+  most_recent        = true
+  include_deprecated = var.ami_id != null
   filter {
-    name   = "name"
-    values = ["debian-13-${local.machine.image}-*"]
+    name   = var.ami_id == null ? "name" : "image-id"
+    values = [coalesce(var.ami_id, "debian-13-${local.machine.image}-*")]
+  }
+  lifecycle {
+    postcondition {
+      condition     = replace(self.architecture, "_", "-") == module.binary.architecture
+      error_message = "The image ${self.id} is for ${self.architecture}, but the binary is for ${module.binary.architecture}."
+    }
   }
 }
 
 # The image found first is kept: else machines would be replaced because Debian has published a newer one.
 resource "terraform_data" "image" {
   input            = data.aws_ami.debian.id
-  triggers_replace = local.machine.image
+  triggers_replace = coalesce(var.ami_id, local.machine.image)
   lifecycle {
     ignore_changes = [input]
   }
@@ -126,11 +140,12 @@ resource "aws_launch_template" "machine" {
     delete_on_termination       = true
   }
   block_device_mappings {
-    device_name = "/dev/xvda" # the system's disk in Debian's images
+    device_name = data.aws_ami.debian.root_device_name
     ebs {
       volume_type = "gp3"
       volume_size = var.disk_gib
       encrypted   = true
+      kms_key_id  = local.kms_key_arn
     }
   }
   # The keys of its role are told to the machine itself alone, and only in a session.
@@ -139,13 +154,12 @@ resource "aws_launch_template" "machine" {
     http_tokens                 = "required"
     http_put_response_hop_limit = 1
   }
-  tag_specifications {
-    resource_type = "instance"
-    tags          = local.tags
-  }
-  tag_specifications {
-    resource_type = "volume"
-    tags          = local.tags
+  dynamic "tag_specifications" {
+    for_each = ["instance", "volume", "network-interface"]
+    content {
+      resource_type = tag_specifications.value
+      tags          = local.instance_tags
+    }
   }
 
   lifecycle {
@@ -173,6 +187,15 @@ resource "aws_autoscaling_group" "members" {
   launch_template {
     id      = aws_launch_template.machine.id
     version = aws_launch_template.machine.latest_version
+  }
+
+  dynamic "tag" {
+    for_each = local.instance_tags
+    content {
+      key                 = tag.key
+      value               = tag.value
+      propagate_at_launch = false # The launch template tags the instances.
+    }
   }
 
   # Part of the group, for a hook made beside it would come too late for the first machines.
@@ -223,6 +246,7 @@ resource "aws_autoscaling_group" "members" {
     aws_route_table_association.open,
     aws_route_table_association.nat,
     aws_s3_bucket_policy.main,
+    aws_s3_bucket_server_side_encryption_configuration.main,
     aws_s3_object.machine,
     aws_secretsmanager_secret_version.all,
     aws_vpc_endpoint.bucket,

@@ -19,7 +19,7 @@ data "aws_availability_zones" "all" {
 
 locals {
   name = "eider-${var.domain}"
-  tags = { Name = local.name }
+  tags = merge(var.tags, { Name = local.name })
 
   own_vpc        = var.vpc == null
   vpc_id         = local.own_vpc ? aws_vpc.main[0].id : var.vpc.id
@@ -62,6 +62,7 @@ resource "aws_vpc" "main" {
 resource "aws_default_security_group" "unused" {
   count  = local.own_vpc ? 1 : 0
   vpc_id = local.vpc_id
+  tags   = var.tags
 }
 
 resource "aws_subnet" "all" {
@@ -71,7 +72,7 @@ resource "aws_subnet" "all" {
   cidr_block        = each.value.range
   # Clients reach the balancer by IPv6 too; it speaks IPv4 with the machines.
   ipv6_cidr_block = each.value.kind == "balancer" ? cidrsubnet(aws_vpc.main[0].ipv6_cidr_block, 8, each.value.index) : null
-  tags            = { Name = "${local.name} ${each.key}" }
+  tags            = merge(var.tags, { Name = "${local.name} ${each.key}" })
 }
 
 resource "aws_internet_gateway" "main" {
@@ -91,7 +92,7 @@ resource "aws_route_table" "open" {
     ipv6_cidr_block = "::/0"
     gateway_id      = aws_internet_gateway.main[0].id
   }
-  tags = { Name = "${local.name} open" }
+  tags = merge(var.tags, { Name = "${local.name} open" })
 }
 
 # Databases have no way out of the network, and none in.
@@ -105,14 +106,14 @@ resource "aws_route_table_association" "open" {
 resource "aws_eip" "nat" {
   for_each = var.nat ? toset(local.zones) : []
   domain   = "vpc"
-  tags     = { Name = "${local.name} ${each.key}" }
+  tags     = merge(var.tags, { Name = "${local.name} ${each.key}" })
 }
 
 resource "aws_nat_gateway" "zone" {
   for_each      = aws_eip.nat
   allocation_id = each.value.id
   subnet_id     = aws_subnet.all["balancer-${each.key}"].id
-  tags          = { Name = "${local.name} ${each.key}" }
+  tags          = merge(var.tags, { Name = "${local.name} ${each.key}" })
   depends_on    = [aws_internet_gateway.main]
 }
 
@@ -123,7 +124,7 @@ resource "aws_route_table" "nat" {
     cidr_block     = "0.0.0.0/0"
     nat_gateway_id = each.value.id
   }
-  tags = { Name = "${local.name} ${each.key}" }
+  tags = merge(var.tags, { Name = "${local.name} ${each.key}" })
 }
 
 resource "aws_route_table_association" "nat" {
@@ -165,7 +166,7 @@ resource "aws_security_group" "all" {
   name        = "${local.name}-${each.key}"
   description = each.value
   vpc_id      = local.vpc_id
-  tags        = { Name = "${local.name} ${each.key}" }
+  tags        = merge(var.tags, { Name = "${local.name} ${each.key}" })
 }
 
 resource "aws_vpc_security_group_ingress_rule" "clients" {
@@ -182,6 +183,7 @@ resource "aws_vpc_security_group_ingress_rule" "clients" {
   to_port           = each.value.port
   cidr_ipv4         = each.value.ipv4
   cidr_ipv6         = each.value.ipv6
+  tags              = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "inside" {
@@ -192,6 +194,7 @@ resource "aws_vpc_security_group_ingress_rule" "inside" {
   ip_protocol                  = "tcp"
   from_port                    = each.value.port
   to_port                      = each.value.port
+  tags                         = var.tags
 }
 
 resource "aws_vpc_security_group_egress_rule" "balancer" {
@@ -202,6 +205,7 @@ resource "aws_vpc_security_group_egress_rule" "balancer" {
   ip_protocol                  = "tcp"
   from_port                    = each.value.port
   to_port                      = each.value.port
+  tags                         = var.tags
 }
 
 # Certificates, updates of Debian, and the services of AWS have no fixed addresses.
@@ -210,6 +214,7 @@ resource "aws_vpc_security_group_egress_rule" "machines" {
   description       = "everywhere"
   ip_protocol       = "-1"
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }
 
 # The way to a shell. It has no address: who may use it, the rights of your AWS users say.
@@ -225,7 +230,7 @@ resource "aws_security_group" "ssh" {
   name        = "${local.name}-ssh"
   description = "the way to a shell"
   vpc_id      = local.vpc_id
-  tags        = { Name = "${local.name} ssh" }
+  tags        = merge(var.tags, { Name = "${local.name} ssh" })
 }
 
 resource "aws_vpc_security_group_egress_rule" "ssh" {
@@ -236,6 +241,7 @@ resource "aws_vpc_security_group_egress_rule" "ssh" {
   ip_protocol                  = "tcp"
   from_port                    = 22
   to_port                      = 22
+  tags                         = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "ssh" {
@@ -246,4 +252,5 @@ resource "aws_vpc_security_group_ingress_rule" "ssh" {
   ip_protocol                  = "tcp"
   from_port                    = 22
   to_port                      = 22
+  tags                         = var.tags
 }

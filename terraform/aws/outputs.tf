@@ -57,6 +57,25 @@ output "bucket" {
   value       = { name = aws_s3_bucket.main.bucket, arn = aws_s3_bucket.main.arn }
 }
 
+output "load_balancer" {
+  description = "The Network Load Balancer. `dns_name` and `zone_id` are the target of a CNAME or alias record."
+  value       = { arn = aws_lb.main.arn, dns_name = aws_lb.main.dns_name, zone_id = aws_lb.main.zone_id }
+}
+
+output "autoscaling_group" {
+  description = "The Auto Scaling group of the members."
+  value       = { name = aws_autoscaling_group.members.name, arn = aws_autoscaling_group.members.arn }
+}
+
+output "security_groups" {
+  description = "The IDs of the security groups, to which you can add rules."
+  value = {
+    load_balancer = aws_security_group.all["balancer"].id
+    instances     = aws_security_group.all["machines"].id
+    database      = aws_security_group.all["database"].id
+  }
+}
+
 output "role" {
   description = "The IAM role of the instances, to which you can attach additional policies."
   value       = { name = aws_iam_role.machine.name, arn = aws_iam_role.machine.arn }

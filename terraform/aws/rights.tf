@@ -7,7 +7,7 @@ resource "aws_iam_role_policy" "machine" {
   role = aws_iam_role.machine.id
   policy = jsonencode({
     Version = "2012-10-17"
-    Statement = concat(module.operations.statements, [
+    Statement = concat(module.operations.statements, local.kms_statements, [
       {
         Sid    = "Secrets"
         Effect = "Allow"
@@ -61,7 +61,8 @@ resource "aws_iam_role_policy" "machine" {
 }
 
 resource "aws_iam_role" "machine" {
-  name_prefix = "eider-"
+  name_prefix          = "eider-"
+  permissions_boundary = var.permissions_boundary
   assume_role_policy = jsonencode({
     Version = "2012-10-17"
     Statement = [{
@@ -76,4 +77,5 @@ resource "aws_iam_role" "machine" {
 resource "aws_iam_instance_profile" "machine" {
   name_prefix = "eider-"
   role        = aws_iam_role.machine.name
+  tags        = var.tags
 }

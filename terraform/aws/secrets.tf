@@ -25,6 +25,8 @@ resource "aws_secretsmanager_secret" "all" {
   for_each    = local.secrets
   name_prefix = "${local.name}-${each.key}-"
   description = each.value
+  kms_key_id  = local.kms_key_arn
+  tags        = var.tags
 }
 
 resource "aws_secretsmanager_secret_version" "all" {

@@ -81,6 +81,15 @@ resource "aws_s3_object" "machine" {
   bucket   = aws_s3_bucket.main.id
   key      = each.value.key
   source   = each.value.source
+  # Instances download these files without credentials, which S3 refuses for an object with a KMS key.
+  server_side_encryption = "AES256"
+
+  # S3 refuses an object with more than ten tags.
+  override_provider {
+    default_tags {
+      tags = {}
+    }
+  }
   lifecycle {
     # An old file is deleted only after the group has stopped launching instances that need it.
     create_before_destroy = true

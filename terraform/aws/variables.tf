@@ -100,7 +100,7 @@ variable "machine_type" {
 }
 
 variable "database_type" {
-  description = "The RDS instance class. A change takes effect in the database's weekly maintenance window."
+  description = "The RDS instance class. A change waits for the maintenance window, unless apply_immediately is set."
   type        = string
   default     = "db.t4g.small"
 }
@@ -357,11 +357,46 @@ variable "archive_databases" {
 }
 
 variable "postgres_version" {
-  description = "The major version of PostgreSQL. A higher one is installed in the database's maintenance window, with downtime."
+  description = "The version of PostgreSQL. With a major version, RDS installs minor ones automatically; with 18.3 it does not."
   type        = string
   default     = "17"
   validation {
-    condition     = can(regex("^(1[5-9]|[2-9][0-9])$", var.postgres_version))
-    error_message = "Name a major version, 15 or newer. RDS installs minor versions automatically."
+    condition     = can(regex("^(1[5-9]|[2-9][0-9])(\\.|$)", var.postgres_version))
+    error_message = "Name a version such as 18 or 18.3. It must be 15 or newer."
+  }
+}
+
+variable "apply_immediately" {
+  description = "Whether RDS changes the databases at once instead of in the maintenance window. This can interrupt the service."
+  type        = bool
+  default     = false
+}
+
+variable "tags" {
+  description = "Tags for all resources, in addition to the provider's default_tags. The module sets Name itself."
+  type        = map(string)
+  default     = null
+}
+
+variable "permissions_boundary" {
+  description = "The ARN of an IAM policy to set as the permissions boundary of the instances' role."
+  type        = string
+  default     = null
+}
+
+variable "ami_id" {
+  description = "Your own image, based on Debian 13 with cloud-init. If unset, Debian's own. A change replaces the instances."
+  type        = string
+  default     = null
+}
+
+# An object, so that the plan knows whether there is a key even if the same apply creates it.
+variable "kms_key" {
+  description = "A customer managed key for the databases, disks, uploads, secrets and log. Decide before the first apply."
+  type        = object({ arn = string })
+  default     = null
+  validation {
+    condition     = var.kms_key == null || can(regex("^arn:[^:]+:kms:[^:]+:[0-9]+:key/", var.kms_key.arn))
+    error_message = "kms_key.arn must be the ARN of a key, not its ID or an alias."
   }
 }

@@ -85,6 +85,18 @@ def publish_newer_images() -> set[str]:
     return {image["ami_id"] for image in images}
 
 
+def own_image(architecture: str, number: int) -> str:
+    """Adds a private image with another root device than Debian's, and returns its ID."""
+    start()
+    from moto.ec2.models import ec2_backends
+    from moto.ec2.models.amis import Ami
+
+    backend = ec2_backends[ACCOUNT][REGION]
+    image = debian_image(architecture, number) | {"owner_id": ACCOUNT, "public": False, "root_device_name": "/dev/sda1"}
+    backend.amis[image["ami_id"]] = Ami(backend, **image)
+    return image["ami_id"]
+
+
 def database_password(identifier: str) -> str:
     """The password that an RDS instance was given. No API returns it."""
     from moto.rds.models import rds_backends

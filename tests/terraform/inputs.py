@@ -77,6 +77,7 @@ class Inputs(unittest.TestCase):
             ({"binary": "no-such-file"}, "no such file"),
             ({"database_ca_file": "no-such-file"}, "no such file"),
             ({"postgres_version": "14"}, "15 or newer"),
+            ({"kms_key": {"arn": "alias/eider"}}, "the ARN of a key"),
             ({"database_gib": 950}, "10% above"),
             ({"archive_databases": {"one_more": {}}}, "1 to 63 lower-case"),
             ({"archive_databases": {"one": {"gib": 950}}}, "a max_gib that is"),

@@ -13,7 +13,7 @@ from typing import Any
 
 import emulator
 from inputs import ARN, EIDER, check_configuration, server_options
-from plans import EVERYTHING, operations
+from plans import COMPANY, DEFAULT_TAGS, EVERYTHING, KEY, operations
 from rights import Request, listed, refused, unused
 from service import ARM64, CLUSTER, ONE_MACHINE, ROOT, Workspace, program
 
@@ -336,6 +336,43 @@ class OneMachine(unittest.TestCase):
         self.assertEqual(kept["State"], "available")
 
 
+class Company(unittest.TestCase):
+    def test_the_image_can_change_but_not_the_key(self) -> None:
+        workspace = self.enterContext(Workspace())
+        # The first plan does not know the key's ARN.
+        (workspace.root / "key.tf").write_text('resource "aws_kms_key" "own" {}')
+        inputs = COMPANY | {"kms_key": "${aws_kms_key.own}", "ami_id": emulator.own_image("arm64", 11)}
+        inputs |= {"local_binary": str(EIDER), "options": {"acme.challenge": "http-01"}}
+
+        def deploy(**more: Any) -> None:
+            workspace.deploy({"company": inputs | more}, default_tags=[{"tags": DEFAULT_TAGS}])
+
+        deploy()
+        workspace.apply()
+        key, outputs = workspace.resources("aws_kms_key")["own"]["arn"], workspace.output("company")
+        encryption = emulator.client("s3").get_bucket_encryption(Bucket=outputs["bucket"]["name"])
+        self.assertIn(key, str(encryption["ServerSideEncryptionConfiguration"]))
+        self.assertEqual(workspace.resources("aws_cloudwatch_log_group", "company.module.operations")["main"]["kms_key_id"], key)
+        [balancer] = emulator.client("elbv2").describe_load_balancers(LoadBalancerArns=[outputs["load_balancer"]["arn"]])["LoadBalancers"]
+        self.assertEqual(balancer["SecurityGroups"], [outputs["security_groups"]["load_balancer"]])
+
+        policy = json.loads(workspace.resources("aws_iam_role_policy", "company")["machine"]["policy"])
+        services = [f"{name}.{emulator.REGION}.amazonaws.com" for name in ("logs", "s3", "secretsmanager")]
+        needed = [Request("kms:Decrypt", key, {"kms:ViaService": [service]}) for service in services]
+        direct = Request("kms:Decrypt", key)
+        self.assertEqual(refused(policy, [*needed, direct]), [direct])
+
+        deploy(ami_id=emulator.own_image("arm64", 12))
+        plan = workspace.plan()
+        expected = ["terraform_data.image", "aws_launch_template.machine", "aws_autoscaling_group.members"]
+        self.assertCountEqual(changes(plan), [f"module.company.{address}" for address in expected], explain(plan))
+
+        for other in (None, {"arn": KEY}):
+            deploy(kms_key=other)
+            [error] = workspace.diagnostics("plan")
+            self.assertIn(f"was created with {key}", error)
+
+
 def permissions(workspace: Workspace, deployment: str) -> set[tuple[str, str]]:
     """Each action that the instances are allowed, with its resource."""
     policy = json.loads(workspace.resources("aws_iam_role_policy", deployment)["machine"]["policy"])
@@ -404,6 +441,10 @@ class Upgrade(unittest.TestCase):
         outputs = {name: workspace.output(name) for name in deployments}
 
         workspace.copy_modules()
+        workspace.deploy(deployments | {"old": {"kms_key": {"arn": KEY}}})
+        [error] = workspace.diagnostics("plan", "-refresh=false")
+        self.assertIn("was created with no kms_key", error)
+
         workspace.deploy(deployments)
         plan = workspace.plan()
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]

@@ -78,7 +78,7 @@ def instances() -> None:
     @around(EC2Backend)
     def create_launch_template(original, backend, name, description, data, tags):
         """The tags of the template itself are not reported as part of a version."""
-        kept = [tags for tags in data.get("TagSpecifications", []) if tags["ResourceType"] in ("instance", "volume")]
+        kept = [tags for tags in data.get("TagSpecifications", []) if tags["ResourceType"] != "launch-template"]
         return original(backend, name, description, data | {"TagSpecifications": kept}, tags)
 
     def user_data(version: LaunchTemplateVersion) -> Any:

@@ -22,6 +22,11 @@ CHOICES = {
     "archive_databases": {"one": {}},
 }
 
+KEY = "arn:aws:kms:eu-central-1:123456789012:key/01234567-89ab-cdef-0123-456789abcdef"
+# S3 allows an object ten.
+DEFAULT_TAGS = {f"Default{number}": "x" for number in range(11)}
+COMPANY = {"tags": {"CostCenter": "chat", "Name": "other"}, "permissions_boundary": "arn:aws:iam::123456789012:policy/boundary"}
+
 
 def operations() -> dict[str, Any]:
     """The optional inputs that both layouts have."""
@@ -39,18 +44,25 @@ class Plans(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.workspace = cls.enterClassContext(Workspace())
         cls.vpc = emulator.create_vpc()
+        cls.image = emulator.own_image("amd64", 10)
         # As AWS publishes the bundle: without text between the certificates.
         bundle = cls.workspace.folder / "bundle.pem"
         bundle.write_text(re.sub("(?m)^Amazon RDS .*\n", "", (ROOT / "terraform/aws/authority.pem").read_text()))
         cls.workspace.deploy(
             {
-                "default": {"calls": True, "file_proxy": True, "options": {"calls.first_relay_port": 60000}},
-                "everything": EVERYTHING | operations() | {"alarm_actions": [TOPIC], "restore_snapshot": "before"},
+                "default": {"calls": True, "file_proxy": True, "options": {"calls.first_relay_port": 60000}} | COMPANY,
+                "everything": EVERYTHING
+                | operations()
+                | COMPANY
+                | {"alarm_actions": [TOPIC], "restore_snapshot": "before", "postgres_version": "18.3", "apply_immediately": True},
                 "existing": {
                     "vpc": cls.vpc,
                     "nat": True,
                     "log_retention_days": None,
-                    "postgres_version": "18",
+                    "postgres_version": "18.3",
+                    "apply_immediately": True,
+                    "kms_key": {"arn": KEY},
+                    "ami_id": cls.image,
                     "database_max_gib": 2000,
                     "binary": "https://downloads.example.org/eider-linux-amd64",
                     "binary_sha256": "0" * 64,
@@ -58,9 +70,11 @@ class Plans(unittest.TestCase):
                     "deletion_protection": False,
                     "restore_point_in_time": {"source": "eider-1"},
                 }
-                | CHOICES,
-                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True} | operations() | ONLY_SSH,
-            }
+                | CHOICES
+                | COMPANY,
+                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True} | operations() | ONLY_SSH | COMPANY,
+            },
+            default_tags=[{"tags": DEFAULT_TAGS}],
         )
         # A plan begins with the checks of `tofu validate`, and reports their warnings.
         cls.warnings = cls.workspace.diagnostics("plan", "-out=plan", fails=False)
@@ -149,7 +163,7 @@ class Plans(unittest.TestCase):
 
     def test_sizes_and_version(self) -> None:
         database = self.planned("existing", "aws_db_instance")["main"]
-        self.assertEqual((database["engine_version"], database["max_allocated_storage"]), ("18", 2000))
+        self.assertEqual((database["engine_version"], database["max_allocated_storage"]), ("18.3", 2000))
         [disk] = self.planned("everything", "aws_launch_template")["machine"]["block_device_mappings"]
         self.assertEqual((disk["ebs"][0]["volume_size"], self.planned("one", "aws_ebs_volume")["data"]["size"]), (50, 50))
 
@@ -164,6 +178,38 @@ class Plans(unittest.TestCase):
         keys = ("multi_az", "backup_retention_period", "maintenance_window", "backup_window")
         found = [[database[key] for key in keys] for database in self.planned("existing", "aws_db_instance").values()]
         self.assertEqual(found, [[False, 1, "sun:03:00-sun:04:00", "01:00-02:00"]] * 2)
+
+    def test_a_minor_version_is_pinned_and_changes_can_be_immediate(self) -> None:
+        for deployment, expected in [("default", [(True, False)]), ("everything", [(False, True)] * 2), ("existing", [(False, True)] * 2)]:
+            databases = self.planned(deployment, "aws_db_instance").values()
+            self.assertEqual([(one["auto_minor_version_upgrade"], one["apply_immediately"]) for one in databases], expected)
+
+    def test_everything_is_tagged(self) -> None:
+        wanted = {"CostCenter", *DEFAULT_TAGS}
+        for one in self.plan["resource_changes"]:
+            after = one["change"]["after"]
+            if one["type"] == "aws_s3_object":
+                self.assertFalse(after.get("tags_all"))
+            elif one["mode"] == "managed" and "tags" in after:
+                self.assertLessEqual(wanted, set(after["tags_all"]), one["address"])
+        self.assertLessEqual(wanted, {tag["key"] for tag in self.planned("default", "aws_autoscaling_group")["members"]["tag"]})
+        launched = self.planned("default", "aws_launch_template")["machine"]["tag_specifications"]
+        # The printed commands find instances by their name.
+        tags = DEFAULT_TAGS | {"CostCenter": "chat", "Name": "eider-default.example.org"}
+        self.assertEqual(launched, [{"resource_type": kind, "tags": tags} for kind in ("instance", "volume", "network-interface")])
+
+    def test_every_role_has_the_permissions_boundary(self) -> None:
+        roles = [one["change"]["after"] for one in self.plan["resource_changes"] if one["type"] == "aws_iam_role"]
+        self.assertEqual({role["permissions_boundary"] for role in roles}, {COMPANY["permissions_boundary"]})
+
+    def test_own_image_and_key(self) -> None:
+        self.assertEqual(self.planned("existing", "terraform_data")["image"]["input"], self.image)
+        [disk] = self.planned("existing", "aws_launch_template")["machine"]["block_device_mappings"]
+        self.assertEqual((disk["device_name"], disk["ebs"][0]["kms_key_id"]), ("/dev/sda1", KEY))
+        for kind in ("db_instance", "secretsmanager_secret"):
+            self.assertEqual({one["kms_key_id"] for one in self.planned("existing", f"aws_{kind}").values()}, {KEY})
+        self.assertEqual(self.planned("existing", "aws_db_instance")["main"]["master_user_secret_kms_key_id"], KEY)
+        self.assertEqual({one["server_side_encryption"] for one in self.planned("existing", "aws_s3_object").values()}, {"AES256"})
 
     def test_reader(self) -> None:
         databases = self.planned("everything", "aws_db_instance")
@@ -284,6 +330,7 @@ class Refusals(unittest.TestCase):
             # The function hides the value from the validation, which would end the plan before the other cases.
             "not the whole internet": {"source": ONE_MACHINE, "admin_networks": ["0.0.0.0/0${substr(plantimestamp(), 0, 0)}"]},
             "can only name zones of this region": {"availability_zones": ["eu-central-1a", "eu-central-1b", "us-east-1a"]},
+            "but the binary is for arm64": {"ami_id": emulator.own_image("amd64", 10)},
             "must cover three": {"vpc": vpc | {"instance_subnet_ids": vpc["instance_subnet_ids"][:2]}},
             "a subnet in each zone": {"vpc": vpc | {"load_balancer_subnet_ids": vpc["load_balancer_subnet_ids"][:2]}},
             f"belongs to {other['id']}": {"vpc": vpc | {"database_subnet_ids": other["database_subnet_ids"][:1]}},

@@ -70,13 +70,13 @@ class Workspace:
     def set_variables(self, variables: dict[str, Any]) -> None:
         (self.root / "terraform.tfvars.json").write_text(json.dumps(variables))
 
-    def deploy(self, deployments: dict[str, dict[str, Any]]) -> None:
+    def deploy(self, deployments: dict[str, dict[str, Any]], **provider: Any) -> None:
         """Calls a module for each name, as NAME.example.org. They share one run, because the provider starts slowly."""
         common = {"source": CLUSTER, "zone_id": emulator.hosted_zone(), "agree_terms": True}
         common["binary"] = program(self.folder / "arm64", ARM64)
         modules = {name: common | {"domain": f"{name}.example.org"} | more for name, more in deployments.items()}
         outputs = {name: {"value": f"${{module.{name}}}"} for name in modules}
-        self.configure({"provider": {"aws": PROVIDER}, "module": modules, "output": outputs})
+        self.configure({"provider": {"aws": PROVIDER | provider}, "module": modules, "output": outputs})
 
     def tofu(self, *arguments: str, fails: bool = False) -> str:
         """Returns the standard output."""

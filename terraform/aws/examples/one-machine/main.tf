@@ -38,11 +38,12 @@ module "operations" {
   log_retention_days = var.log_retention_days
   additional_domains = var.additional_domains
   files              = var.files
+  tags               = var.tags
 }
 
 locals {
   name = "eider-${var.domain}"
-  tags = { Name = local.name }
+  tags = merge(var.tags, { Name = local.name })
   chat = "xmpp.${var.domain}"
   # Remote servers look up group chats and pubsub by these names.
   subdomains = ["conference.${var.domain}", "pubsub.${var.domain}"]
@@ -127,6 +128,7 @@ resource "aws_vpc" "main" {
 
 resource "aws_default_security_group" "unused" {
   vpc_id = aws_vpc.main.id
+  tags   = var.tags
 }
 
 resource "aws_subnet" "main" {
@@ -172,6 +174,7 @@ resource "aws_vpc_security_group_ingress_rule" "clients" {
   from_port         = each.value.port
   to_port           = each.value.port
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "calls" {
@@ -182,6 +185,7 @@ resource "aws_vpc_security_group_ingress_rule" "calls" {
   from_port         = each.value.first
   to_port           = each.value.last
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "file_proxy" {
@@ -192,6 +196,7 @@ resource "aws_vpc_security_group_ingress_rule" "file_proxy" {
   from_port         = local.file_proxy_port
   to_port           = local.file_proxy_port
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "admin" {
@@ -202,6 +207,7 @@ resource "aws_vpc_security_group_ingress_rule" "admin" {
   from_port         = local.admin_port
   to_port           = local.admin_port
   cidr_ipv4         = each.key
+  tags              = var.tags
 }
 
 resource "aws_vpc_security_group_egress_rule" "all" {
@@ -209,6 +215,7 @@ resource "aws_vpc_security_group_egress_rule" "all" {
   description       = "everywhere"
   ip_protocol       = "-1"
   cidr_ipv4         = "0.0.0.0/0"
+  tags              = var.tags
 }
 
 resource "aws_s3_bucket" "program" {
@@ -243,6 +250,13 @@ resource "aws_s3_object" "machine" {
   bucket   = aws_s3_bucket.program.id
   key      = local.files[each.key].key
   source   = each.value.source
+
+  # S3 refuses an object with more than ten tags.
+  override_provider {
+    default_tags {
+      tags = {}
+    }
+  }
 }
 
 resource "aws_s3_object" "program" {
@@ -250,6 +264,13 @@ resource "aws_s3_object" "program" {
   bucket = aws_s3_bucket.program.id
   key    = local.files.program.key
   source = var.binary
+
+  # S3 refuses an object with more than ten tags.
+  override_provider {
+    default_tags {
+      tags = {}
+    }
+  }
 }
 
 # The first password is in neither plan nor state: it comes into being while it is stored.
@@ -261,6 +282,7 @@ ephemeral "aws_secretsmanager_random_password" "first" {
 resource "aws_secretsmanager_secret" "password" {
   name_prefix = "${local.name}-password-"
   description = "the first password of ${var.administrator}@${var.domain}"
+  tags        = var.tags
 }
 
 resource "aws_secretsmanager_secret_version" "password" {
@@ -270,11 +292,13 @@ resource "aws_secretsmanager_secret_version" "password" {
 }
 
 resource "aws_iam_role" "machine" {
-  name_prefix = "eider-"
+  name_prefix          = "eider-"
+  permissions_boundary = var.permissions_boundary
   assume_role_policy = jsonencode({
     Version   = "2012-10-17"
     Statement = [{ Effect = "Allow", Action = "sts:AssumeRole", Principal = { Service = "ec2.amazonaws.com" } }]
   })
+  tags = var.tags
 }
 
 resource "aws_iam_role_policy" "machine" {
@@ -309,6 +333,7 @@ resource "aws_iam_role_policy" "machine" {
 resource "aws_iam_instance_profile" "machine" {
   name_prefix = "eider-"
   role        = aws_iam_role.machine.name
+  tags        = var.tags
 }
 
 data "aws_ami" "debian" {
@@ -332,6 +357,7 @@ resource "aws_instance" "main" {
   tags                        = local.tags
 
   root_block_device {
+    tags      = var.tags
     encrypted = true
   }
   metadata_options {

@@ -15,7 +15,7 @@ resource "aws_security_group" "ssh" {
   name        = "${local.name}-ssh"
   description = "EC2 Instance Connect Endpoint"
   vpc_id      = aws_vpc.main.id
-  tags        = { Name = "${local.name} ssh" }
+  tags        = merge(var.tags, { Name = "${local.name} ssh" })
 }
 
 resource "aws_vpc_security_group_egress_rule" "ssh" {
@@ -26,6 +26,7 @@ resource "aws_vpc_security_group_egress_rule" "ssh" {
   ip_protocol                  = "tcp"
   from_port                    = 22
   to_port                      = 22
+  tags                         = var.tags
 }
 
 resource "aws_vpc_security_group_ingress_rule" "ssh" {
@@ -36,4 +37,5 @@ resource "aws_vpc_security_group_ingress_rule" "ssh" {
   ip_protocol                  = "tcp"
   from_port                    = 22
   to_port                      = 22
+  tags                         = var.tags
 }

@@ -132,3 +132,15 @@ variable "ssh_key" {
   type        = string
   default     = null
 }
+
+variable "tags" {
+  description = "Tags for all resources, in addition to the provider's default_tags. The module sets Name itself."
+  type        = map(string)
+  default     = null
+}
+
+variable "permissions_boundary" {
+  description = "The ARN of an IAM policy to set as the permissions boundary of the instances' role."
+  type        = string
+  default     = null
+}

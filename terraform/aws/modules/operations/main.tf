@@ -36,8 +36,9 @@ locals {
 resource "aws_cloudwatch_log_group" "main" {
   count             = local.has_logs ? 1 : 0
   name              = local.log_group
+  kms_key_id        = var.kms_key_arn
   retention_in_days = var.log_retention_days
-  tags              = { Name = var.name }
+  tags              = merge(var.tags, { Name = var.name })
 }
 
 data "aws_route53_zone" "additional" {

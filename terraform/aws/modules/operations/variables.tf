@@ -3,6 +3,11 @@ variable "name" {
   type        = string
 }
 
+variable "tags" {
+  description = "Additional tags."
+  type        = map(string)
+}
+
 variable "domain" {
   description = "The first domain."
   type        = string
@@ -52,6 +57,12 @@ variable "admin_networks" {
 variable "log_retention_days" {
   description = "Days for which CloudWatch keeps the log, for example 7, 30, 90 or 365. With null, no log is sent."
   type        = number
+}
+
+variable "kms_key_arn" {
+  description = "The key that encrypts the log."
+  type        = string
+  default     = null
 }
 
 variable "additional_domains" {
