@@ -41,7 +41,7 @@ spec:
           {{- end }}
           containers:
             - {{- omit (include "eider.container" . | fromYaml) "resources" | toYaml | nindent 14 }}
-              # Not the server's requests, which may not fit on its node twice. The server writes the backup, and the job copies it.
+              # Not the server's requests, which may not fit on its node twice. The job only copies the server's backup.
               resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {cpu: 500m, memory: 512Mi}}
               args:
                 - backup

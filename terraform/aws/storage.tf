@@ -74,8 +74,8 @@ resource "aws_s3_bucket_cors_configuration" "main" {
   }
 }
 
-# Each key is a resource of its own. If one resource changed its key, a failed apply would leave the old object queued for deletion,
-# and going back would upload that object and then delete it.
+# Each key is a resource of its own. If one resource changed its key, a failed apply would leave the old object queued for
+# deletion, and going back would upload that object and then delete it.
 resource "aws_s3_object" "machine" {
   for_each = { for file in local.files : file.key => file }
   bucket   = aws_s3_bucket.main.id

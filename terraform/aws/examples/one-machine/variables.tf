@@ -128,7 +128,7 @@ variable "disk_gib" {
 }
 
 variable "ssh_key" {
-  description = "A public SSH key for logging in: through Session Manager if that is on, or else an EC2 Instance Connect Endpoint."
+  description = "A public SSH key. SSH uses Session Manager if that is on, or else an EC2 Instance Connect Endpoint."
   type        = string
   default     = null
 }
