@@ -22,8 +22,9 @@ use tokio::task::spawn_blocking;
 use self::lockstep::{Cost, Lockstep};
 use self::proxy::Proxy;
 
-const LOGIN_STATEMENTS_MAX: usize = 45;
-const LOGIN_ROUND_TRIPS_MAX: usize = 22;
+const LOGIN_STATEMENTS_MAX: usize = 36;
+/// A session handles its stanzas in order, so each of the ten joins and the ten room archives takes one.
+const LOGIN_ROUND_TRIPS_MAX: usize = 29;
 const FIRST_MESSAGE_ROUND_TRIPS_MAX: usize = 4;
 
 const DATABASE: &str = "eider";
@@ -93,6 +94,10 @@ async fn measure() -> Result<[Cost; 3]> {
 
 /// The costs of a login, of a first message in a chat, and of one in a room.
 async fn play(clients: &Clients, mut steps: Lockstep) -> Result<[Cost; 3]> {
+    // The first occupant loads each room, with five statements that later ones do not need.
+    let mut occupant = App::connect(clients, 2, 2).await?;
+    occupant.join_rooms().await?;
+
     let mut user = steps.run("session", App::connect(clients, 0, 0)).await?;
     steps.run("roster and presence", user.come_online()).await?;
     steps.run("own archive", user.read_own_archive()).await?;
@@ -113,8 +118,6 @@ async fn play(clients: &Clients, mut steps: Lockstep) -> Result<[Cost; 3]> {
     let chat = steps.take_cost();
 
     // The first user's session has already sent a message.
-    let mut occupant = App::connect(clients, 2, 2).await?;
-    occupant.join_rooms().await?;
     let rooms = app::rooms_of(2);
     let in_room = async {
         occupant.write("groupchat", &rooms[0], "first").await?;
@@ -157,6 +160,8 @@ fn markers(database: &Postgres) -> Result<Vec<Vec<u8>>> {
     let mut markers = vec![
         format!("@{HOST}").into_bytes(),
         format!("@{ROOMS}").into_bytes(),
+        // A query by time reads this, although it names nobody.
+        b"clock_steps".to_vec(),
     ];
 
     // These ids are derived from the time, so no other parameter looks like one.

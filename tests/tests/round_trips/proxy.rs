@@ -19,6 +19,8 @@ use tokio::task::JoinSet;
 
 /// The beginning of the periodic write of watermarks, which is background work although it names accounts.
 const WATERMARKS: &str = "WITH o AS (UPDATE archive_owner";
+/// Part of a join, although it names no account.
+const NICKNAME_CHECK: &str = "name_key = ANY";
 
 const PARSE: u8 = b'P';
 const BIND: u8 = b'B';
@@ -78,7 +80,8 @@ impl State {
             .markers
             .iter()
             .any(|marker| memmem::find(body, marker).is_some());
-        backend.is_marked |= has_marker && !text.starts_with(WATERMARKS);
+        backend.is_marked |=
+            (has_marker || text.contains(NICKNAME_CHECK)) && !text.starts_with(WATERMARKS);
         backend.unmarked.push(text);
 
         if backend.is_marked {
