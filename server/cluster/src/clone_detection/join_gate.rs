@@ -45,22 +45,19 @@ impl JoinGate {
 
     /// The addresses of the members that are running, if all have failed to use this database for too long.
     pub async fn members_elsewhere(&self) -> Result<Vec<String>, Error> {
-        if self.since.elapsed() < ANNOUNCE_INTERVAL * 3 / 2 || self.is_open().await? {
+        let too_long = ANNOUNCE_INTERVAL * 3 / 2;
+        if self.since.elapsed() < too_long || self.is_open().await? {
             return Ok(Vec::new());
         }
 
-        // A server that replaces a lost member may have its address.
-        let new_servers = self.members.new_servers().await?;
-
-        let mut probes = Vec::new();
-        for (address, _) in &self.announced {
-            if !new_servers.contains(address) {
-                probes.push(
-                    async move { accepts_connections(address).await.then(|| address.clone()) },
-                );
-            }
-        }
-        Ok(join_all(probes).await.into_iter().flatten().collect())
+        let silent = self.members.silent_addresses(too_long).await?;
+        let if_running =
+            |address: String| async { accepts_connections(&address).await.then_some(address) };
+        Ok(join_all(silent.into_iter().map(if_running))
+            .await
+            .into_iter()
+            .flatten()
+            .collect())
     }
 
     /// Makes a discovery find nobody until the gate opens.

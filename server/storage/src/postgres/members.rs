@@ -236,10 +236,16 @@ impl Members {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
-    /// The addresses of the servers that have announced themselves, but belong to no cluster yet.
-    pub async fn new_servers(&self) -> Result<Vec<String>, Error> {
-        let sql = "SELECT DISTINCT address FROM member_address WHERE cluster IS NULL";
-        let rows = self.rows(Repeat::Always, || sqlx::query(sql)).await?;
+    /// The addresses from which no server has announced itself for this long, the most recent first.
+    pub async fn silent_addresses(&self, time: Duration) -> Result<Vec<String>, Error> {
+        let sql = "SELECT address FROM member_address GROUP BY address
+                   HAVING max(seen_at) < clock_timestamp() - make_interval(secs => $1) ORDER BY max(seen_at) DESC LIMIT $2";
+        let select = || {
+            sqlx::query(sql)
+                .bind(time.as_secs_f64())
+                .bind(ANNOUNCEMENTS_MAX)
+        };
+        let rows = self.rows(Repeat::Always, select).await?;
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
