@@ -24,9 +24,9 @@ use super::push::{play, until_killed};
 const CONFIG: &str = "limits = { stanza_bytes = 65536, session_queue_bytes = 65536 }\n[federation]\n\
                       [[components]]\nname = 'push.localhost'\nsecret = 'pencil'\n";
 const ACCOUNTS: [&str; 4] = ["romeo", "juliet", "nurse", "tybalt"];
-/// The home kills itself the eighth time that it is about to queue a push notification. That is for the message `last` to
-/// Juliet, after its commit and before its carbon copy.
-const KILL_POINT: &str = "push-due:8";
+/// Each chat message queues two push events: one clears the chat on the phone of Romeo, and one wakes that of Juliet. The home
+/// kills itself before the sixteenth. That is for the message `last`, after its commit and before its carbon copy.
+const KILL_POINT: &str = "push-due:16";
 
 /// The script up to the crash. `sleeps` logs a phone in, enables push notifications for it, and drops its connection.
 const BEFORE: &str = "
