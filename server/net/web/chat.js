@@ -4,16 +4,20 @@ import { accessibility } from './plugins/accessibility.js';
 import { followBookmarks } from './plugins/bookmarks.js';
 import { messageBursts } from './plugins/bursts.js';
 import { inputMethods } from './plugins/composition.js';
+import { dropRemovedContacts } from './plugins/contacts.js';
+import { releaseEnterKey } from './plugins/dialog.js';
 import { groups } from './plugins/groups.js';
 import { consistentHistory } from './plugins/history.js';
 import { iconColours } from './plugins/icons.js';
 import { stayLoggedIn } from './plugins/login.js';
+import { clearAtLogout } from './plugins/logout.js';
 import { media } from './plugins/media.js';
 import { pageNotifications, webPush } from './plugins/notifications.js';
 import { occupants } from './plugins/occupants.js';
 import { keptNames } from './plugins/profile.js';
 import { recentChats } from './plugins/recent.js';
 import { reports } from './plugins/reports.js';
+import { resendMessages } from './plugins/resend.js';
 import { firstSteps } from './plugins/start.js';
 import { texts } from './plugins/texts.js';
 import { unreadableMessages } from './plugins/unreadable.js';
@@ -104,8 +108,11 @@ converse.plugins.add('eider', {
         accessibility();
         inputMethods();
         stayLoggedIn(this._converse);
+        resendMessages(this._converse);
         firstSteps(this._converse);
         followBookmarks(this._converse);
+        dropRemovedContacts(this._converse);
+        releaseEnterKey(this._converse);
         messageBursts(this._converse);
         consistentHistory(this._converse);
         media(this._converse);
@@ -119,8 +126,7 @@ converse.plugins.add('eider', {
         recentChats(this._converse);
         reports(this._converse);
         unreadableMessages(this._converse, server.omemo);
-        // The next user must find neither the password in the form nor the recent chats.
-        this._converse.api.listen.on('logout', () => location.replace(location.pathname));
+        clearAtLogout(this._converse);
     },
 });
 

@@ -9,15 +9,20 @@ const BOOKMARKS = 'urn:xmpp:bookmarks:1';
 export function followBookmarks(converse) {
     const { api, env: { stx }, state } = converse;
 
+    /** @param {string} jid */
+    async function remove(jid) {
+        // Converse would publish the removal again if the bookmark were still in its list.
+        state.bookmarks?.remove(jid, { silent: true });
+        const room = state.chatboxes.get(jid);
+        await room?.initialized;
+        room?.close();
+    }
+
     /** @param {Element} stanza */
     async function apply(stanza) {
         await api.waitUntil('bookmarksInitialized');
         await state.bookmarks?.setBookmarksFromStanza(stanza);
-        for (const { id } of stanza.querySelectorAll('retract')) {
-            // Converse would publish the removal again if the bookmark were still in its list.
-            state.bookmarks?.remove(id, { silent: true });
-            state.chatboxes.get(id)?.close();
-        }
+        for (const { id } of stanza.querySelectorAll('retract')) remove(id);
     }
 
     api.listen.on('addClientFeatures', () => api.disco.own.features.add(`${BOOKMARKS}+notify`));
@@ -29,7 +34,11 @@ export function followBookmarks(converse) {
         }, 'http://jabber.org/protocol/pubsub#event', 'message');
         await api.waitUntil('bookmarksInitialized');
         const items = stx`<pubsub xmlns="http://jabber.org/protocol/pubsub"><items node="${BOOKMARKS}"/></pubsub>`;
+        const cached = state.chatboxes.filter((chat) => chat.get('bookmarked') && !chat.get('closed'));
         const reply = await request(converse, 'get', items);
-        if (reply) await apply(reply);
+        if (!reply) return;
+        await apply(reply);
+        const current = new Set([...reply.querySelectorAll('items > item')].map(({ id }) => id.toLowerCase()));
+        cached.map((room) => room.get('jid') ?? '').filter((jid) => !current.has(jid)).forEach(remove);
     });
 }

@@ -5,6 +5,8 @@
  * @property {(name: string) => string | undefined} get
  * @property {(options?: object) => string} getDisplayName
  * @property {(attributes: object) => void} save
+ * @property {(attributes: object) => void} set
+ * @property {(events: string, listener: (model: Model) => void) => void} once
  * @property {() => void} destroy
  *
  * @typedef {Model & {attributes: Message}} StoredMessage
@@ -12,6 +14,8 @@
  *
  * @typedef {object} ChatParts
  * @property {() => boolean} isHidden
+ * @property {() => boolean} [isEntered]
+ * @property {Promise<void>} initialized
  * @property {() => void} close
  * @property {(message: Message) => Promise<void>} onMessage
  * @property {(attributes: object) => void} createMessage
@@ -24,6 +28,7 @@
  *
  * @typedef {object} RoomParts
  * @property {(code: string, presence: {is_self: boolean}) => void} createInfoMessageFromPresence
+ * @property {(message: StoredMessage) => Promise<void>} retractOwnMessage
  * @property {(code: string, presence: object) => string} getActionInfoMessage
  *
  * @typedef {'from' | 'from_muc' | 'occupant_id' | 'msgid' | 'replace_id' | 'retracted_id' | 'reaction_to_id'} Identifier
@@ -47,12 +52,15 @@
  * @property {boolean} [is_archived]
  *
  * @typedef {{attrs: Message, chatbox?: Chat, stanza?: Element}} Received
- * @typedef {(parts: TemplateStringsArray, ...values: unknown[]) => object} Template
+ * @typedef {(parts: TemplateStringsArray, ...values: unknown[]) => Builder} Template
+ * @typedef {{tree(): Element}} Builder
+ * @typedef {Element | Builder} Stanza
  * @typedef {{open(jid: string, attributes: object, force: boolean): Promise<unknown>}} Opener
  *
  * @typedef {object} Api
  * @property {{on(name: string, listener: (...values: never[]) => unknown): void}} listen
  * @property {(name: string) => Promise<unknown>} waitUntil
+ * @property {(stanza: Stanza) => unknown} send
  * @property {(stanza: object, timeout?: number, reject?: boolean) => Promise<Element | null>} sendIQ
  * @property {{connected(): boolean, get(): Connection}} connection
  * @property {VCards} vcard
@@ -76,6 +84,7 @@
  * @property {(handler: object) => void} deleteHandler
  * @property {string} jid
  * @property {unknown} pass
+ * @property {boolean} authenticated
  * @property {boolean} do_bind
  * @property {boolean} [reconnecting]
  * @property {() => void} bind
@@ -96,26 +105,41 @@
  * @property {(connection: Connection, challenge: string) => Promise<string>} onChallenge
  *
  * @typedef {Collection<Model> & {setBookmarksFromStanza(stanza: Element): Promise<void>}} Bookmarks
- * @typedef {{Status: {AUTHFAIL: number}, Connection: {prototype: Connection}}} Strophe
+ *
+ * @typedef {object} Strophe
+ * @property {{AUTHFAIL: number}} Status
+ * @property {{prototype: Connection}} Connection
+ * @property {new () => Builder} Builder
+ * @property {(element: Element) => string} serialize
  *
  * @typedef {object} Utilities
  * @property {(...values: unknown[]) => Promise<{media_urls?: {url: string}[]}>} getMediaURLsMetadata
+ * @property {(text: string) => Element} toStanza
  * @property {{getDefaultMUCService(): Promise<string | undefined>}} muc
  *
  * @typedef {object} Exports
  * @property {{prototype: Chat}} ChatBox
  * @property {{prototype: Chat & RoomParts}} MUC
  * @property {{prototype: Model}} MUCOccupant
+ * @property {{prototype: Collection<Model> & {findOccupant(wanted: Message & {jid?: string}): Model | undefined}}} MUCOccupants
+ * @property {(stanza: Element) => void} onDirectMUCInvitation
  * @property {(stanza: Element) => Promise<unknown>} handleMessageStanza
  *
  * @typedef {{config: Model, chatboxes: Collection<Chat>, roster?: Collection<Model>, bookmarks?: Bookmarks, login_info?: Model}}
  *   State
  * @typedef {(template: unknown, parent: Element) => void} Render
  *
+ * @typedef {object} Store
+ * @property {() => Promise<string[]>} keys
+ * @property {(key: string) => Promise<void>} removeItem
+ * @property {(key: string, value: unknown) => Promise<unknown>} setItem
+ * @property {(items: object) => Promise<unknown>} setItems
+ *
  * @typedef {object} Converse
  * @property {Api} api
- * @property {Model} session
+ * @property {Model & {attributes: {unacked_stanzas?: string[], unsent?: string[]}}} session
  * @property {Exports} exports
+ * @property {Record<string, Store>} storage
  * @property {State} state
  * @property {{html: Template, stx: Template, render: Render, u: Utilities, Strophe: Strophe}} env
  */

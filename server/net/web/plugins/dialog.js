@@ -1,4 +1,4 @@
-// The dialogs of Eider's own functions.
+// The dialogs of Eider's own functions, and a fix for those of Converse.
 
 import { openChat } from './common.js';
 import { texts } from './texts.js';
@@ -49,4 +49,17 @@ export function showSearch(converse, { title, label, words, find }) {
         <form @submit=${search}><label>${label}${input}</label><button class="btn btn-primary">${texts.search}</button></form>
         ${output}`);
     search();
+}
+
+/**
+ * A closed confirmation dialog of Converse would keep its listener, which cancels every Enter on the page.
+ * @param {Converse} converse
+ */
+export function releaseEnterKey({ api }) {
+    const modal = Object.getPrototypeOf(api.elements.registry['converse-confirm-modal'].prototype);
+    const disconnect = modal.disconnectedCallback;
+    modal.disconnectedCallback = function () {
+        removeEventListener('keydown', this.onKeyDown);
+        disconnect.call(this);
+    };
 }

@@ -23,5 +23,10 @@ export function groups(converse, invitedTo) {
     occupant.getDisplayName = function () {
         return this.get('nick') || state.roster?.get(this.get('jid'))?.getDisplayName() || this.get('jid') || '';
     };
+    // Converse would also ask about each copy of an invitation, in the archive and in the recent chats.
+    const askToJoin = converse.exports.onDirectMUCInvitation;
+    converse.exports.onDirectMUCInvitation = (stanza) => {
+        if (!stanza.querySelector('forwarded')) askToJoin(stanza);
+    };
     if (invitedTo) api.waitUntil('bookmarksInitialized').then(() => openChat(converse, { jid: invitedTo, isRoom: true }));
 }

@@ -9,7 +9,7 @@
  * @typedef {{query: {rsm: {before?: string}}, chatbox: Chat, messages: Message[]}} Page
  */
 
-/** Reactions in a room refer to the stanza-id of a message's first version. */
+/** Reactions and retractions in a room refer to the stanza-id of a message's first version. */
 const FIRST_ID = 'stanza_id first';
 
 /** @param {Message} message */
@@ -26,6 +26,12 @@ function author({ from, from_muc, occupant_id }) {
  */
 const findMessage = (chat, id, other) =>
     chat.messages.find(({ attributes }) => attributes.msgid === id && author(attributes) === author(other));
+
+/**
+ * The stanza-ids that a room gave to the first and to the newest version of a message.
+ * @type {(chat: Chat, message: StoredMessage) => (string | undefined)[]}
+ */
+const roomIds = (chat, message) => [message.get(FIRST_ID), message.get(`stanza_id ${chat.get('jid')}`)].filter(Boolean);
 
 /**
  * Combines a message with its other version, if the chat has one. Returns whether nothing is left for Converse to do.
@@ -60,14 +66,33 @@ async function mergeVersions(api, chat, message) {
 }
 
 /**
- * Converse applies a retraction only if it comes from the same resource, and an early one only by origin-id.
+ * Converse applies a retraction only if it comes from the same resource, and an early one only by origin-id. It does not know
+ * that retractions in a room name a stanza-id.
  * @param {Chat} chat
  */
 function applyRetractions(chat) {
     chat.messages.forEach(({ attributes: retraction }) => {
-        const message = retraction.dangling_retraction && findMessage(chat, retraction.retracted_id, retraction);
+        const id = retraction.dangling_retraction && retraction.retracted_id;
+        if (!id) return;
+        const message = findMessage(chat, id, retraction)
+            ?? chat.messages.find((one) => roomIds(chat, one).includes(id) && author(one.attributes) === author(retraction));
         if (message && !message.get('retracted')) message.save({ retracted: retraction.retracted, editable: false });
     });
+}
+
+/**
+ * Converse would name the message's own id, by which neither the room nor other apps find it.
+ * @param {Chat & import('./common.js').RoomParts} room
+ */
+function retractByStanzaId(room) {
+    const retract = room.retractOwnMessage;
+    room.retractOwnMessage = async function (message) {
+        const isOnItsWay = !roomIds(this, message).length && !message.get('received') && !message.get('error');
+        if (isOnItsWay) await new Promise((resolve) => message.once('change:received change:error', resolve));
+        const [id = message.get('id')] = roomIds(this, message);
+        const save = message.save.bind(message);
+        return retract.call(this, { ...message, get: (name) => (name === 'id' ? id : message.get(name)), set: save, save });
+    };
 }
 
 /**
@@ -119,9 +144,28 @@ function compare(one, other) {
     return one.time < other.time ? -1 : 1;
 }
 
+/** @type {WeakMap<Element, Element | null>} */
+const predecessors = new WeakMap();
+
+/**
+ * A message has no heading if it follows one by the same author. Converse does not check that again when the order changes, as
+ * after an outage, so a message could stand under another person's name.
+ * @this {Element}
+ */
+function updateHeadings() {
+    /** @type {NodeListOf<Element & {requestUpdate(): void}>} */
+    const messages = this.querySelectorAll('converse-chat-message');
+    for (const message of messages) {
+        if (predecessors.has(message) && predecessors.get(message) !== message.previousElementSibling) message.requestUpdate();
+        predecessors.set(message, message.previousElementSibling);
+    }
+}
+
 /** @param {import('./common.js').Converse} converse */
 export function consistentHistory(converse) {
     const { api, exports } = converse;
+    api.elements.registry['converse-message-history'].prototype.updated = updateHeadings;
+    retractByStanzaId(exports.MUC.prototype);
     api.listen.on('MAMResult', (/** @type {Page} */ page) => rankPage(converse.session.get('bare_jid'), page));
     api.listen.on('getUpdatedMessageAttributes', keepPosition);
     api.listen.on('getDuplicateMessageQueries', addFirstVersion);
