@@ -1,7 +1,9 @@
-// Juliet uses /chat as her everyday app: recent chats, names, encrypted messages, installation, muting and Web Push.
+// Juliet uses /chat as her everyday app: recent chats, names, encrypted messages, installation, outages, muting and Web Push.
 import assert from "node:assert/strict";
 import { inspect } from "./admin.js";
-import { ORIGIN, click, enterChat, env, finish, freshWindow, login, shows, step } from "./browser.js";
+import {
+  ORIGIN, chatDialog, click, enterChat, env, finish, freshWindow, logOut, login, say, shows, step, storedData,
+} from "./browser.js";
 import { person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
@@ -41,11 +43,23 @@ async function open(page, fragment = "") {
   await page.addStyleTag({ content: "* { animation-duration: 0s !important; transition: none !important; }" });
   return page;
 }
-/** Logs out from the open profile dialog. */
-async function logOut(page) {
-  await click(page, ".modal.show .btn-danger");
-  await Promise.all([page.waitForNavigation(), click(page, "converse-confirm-modal [type=submit]")]);
-  await page.waitForSelector("#converse-login-jid");
+/** Writes a message into a connection that carries nothing to the server any more. */
+async function sayInOutage(text) {
+  await page.evaluate(() => {
+    const { send } = WebSocket.prototype;
+    window.lost = "";
+    WebSocket.prototype.send = function (first) {
+      WebSocket.prototype.send = send;
+      window.deadSocket = Object.assign(this, { send: (data) => (window.lost += data) });
+      this.send(first);
+    };
+  });
+  await say(page, text);
+  await page.waitForFunction((text) => window.lost.includes(text), {}, text);
+}
+async function openRecent(jid, text) {
+  await click(page, recent(jid));
+  await shows(page, ".chat-msg__text", text);
 }
 const isRegistered = async () => (await eider("push", "test", JULIET)).output.includes("webpush");
 
@@ -132,6 +146,60 @@ await step("edits, retractions, reactions, calls and voice messages read the sam
   await shows(later, ".modal.show", "Only an administrator can change your name");
   await logOut(later);
 });
+await step("retractions in a group name the stanza-id, and Enter works after the confirmation", async () => {
+  const stanzaId = async (text) => (await romeo.hears(text)).getChild("stanza-id").attrs.id;
+  await openRecent(ROOM, "Dinner is at eight");
+  await romeo.say(ROOM, "His mistake", "groupchat");
+  await shows(page, ".chat-msg__text", "His mistake");
+  const retract = xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: await stanzaId("His mistake") });
+  await romeo.client.send(xml("message", { to: ROOM, type: "groupchat", id: "his" }, retract));
+  await page.waitForSelector(".chat-msg__text ::-p-text(His mistake)", { hidden: true });
+
+  await say(page, "Her mistake");
+  await click(page, ".chat-msg__action-retract");
+  await click(page, "converse-confirm-modal.show [type=submit]");
+  const hers = await romeo.client.stanza("her retraction", (one) => one.getChild("retract") && one.attrs.id !== "his");
+  assert.equal(hers.getChild("retract").attrs.id, await stanzaId("Her mistake"));
+  await chatDialog(page, "Search messages", "mistake");
+  await shows(page, "dialog", "Nothing was found");
+  await page.keyboard.press("Escape");
+});
+await step("a declined invitation does not come back with the recent chats", async () => {
+  await openRecent(ROMEO, "line 49");
+  const invitation = xml("x", { xmlns: "jabber:x:conference", jid: `party@conference.${env.EIDER_HOST}` });
+  await romeo.client.send(xml("message", { to: JULIET, id: "party" }, invitation));
+  await page.waitForSelector("converse-confirm-modal[aria-hidden=false]");
+  await click(page, "converse-confirm-modal [data-bs-dismiss]");
+  await page.waitForSelector("converse-confirm-modal", { hidden: true });
+  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  await page.waitForFunction((entry) => !document.querySelector(entry).textContent, {}, `${recent(ROMEO)} .recent-text`);
+  await romeo.say(JULIET, "A pity");
+  await shows(page, ".chat-msg__text", "A pity");
+  assert(!(await page.$("converse-confirm-modal")));
+});
+await step("messages written in an outage arrive, whether or not the session can be resumed", async () => {
+  for (const text of ["First tunnel", "Second tunnel"]) {
+    await sayInOutage(text);
+    await romeo.say(JULIET, `Waiting: ${text}`);
+    await shows(page, ".chat-msg__text", `Waiting: ${text}`);
+    await page.evaluate(() => window.deadSocket.close());
+    await romeo.hears(text);
+    const message = await page.waitForSelector(`converse-chat-message:has([text="${text}"])`);
+    await until("the archive has it", () => message.evaluate(({ model }) => model.get("is_archived")));
+  }
+  // With the next message, hers moves behind his, where it needs a heading.
+  await romeo.say(JULIET, "At last");
+  await page.waitForSelector('converse-chat-message:has(.chat-msg__author) [text="Second tunnel"]');
+  const session = await page.evaluate(() => sessionStorage["conversejs-session-jid"]);
+  for (const [jid, text] of [[ROOM, "Dinner is at eight"], [ROMEO, "A pity"]]) {
+    await openRecent(jid, text);
+    await sayInOutage(`After ${text}`);
+    laptop.client.seen.length = 0;
+    await succeed("session", "kick", session);
+    await romeo.hears(`After ${text}`);
+    await laptop.client.stanza("she is online", (one) => one.is("presence") && one.attrs.from === session && !one.attrs.type);
+  }
+});
 await step("she mutes Romeo, allows notifications, closes the page, and is notified of the group", async () => {
   await click(page, ".toggle-mute");
   await shows(page, ".toggle-mute", "Unmute");
@@ -162,13 +230,15 @@ await step("she mutes Romeo, allows notifications, closes the page, and is notif
   const { Title, Body } = Object.fromEntries(eventMetadata.map(({ key, value }) => [key, value]));
   assert.deepEqual([Title, Body], ["Verona", "Romeo Montague: Good night"]);
 });
-await step("she is still logged in when she returns, and logging out ends the notifications", async () => {
+await step("she is still logged in when she returns, and logging out ends the notifications and deletes her chats", async () => {
   page = await open(await context.newPage(), `#room=${encodeURIComponent(ROOM)}`);
   await shows(page, ".chat-msg__text", "Good night");
   await click(page, ".show-profile");
   const token = await page.evaluate(() => JSON.stringify(localStorage));
+  await until("the message is cached", async () => (await storedData(page)).includes("Good night"));
   await logOut(page);
   assert(!(await isRegistered()));
+  assert.equal((await storedData(page)).match(/Good night|At eight|Romeo Montague/)?.[0], undefined);
   // A copy of the token is of no use either.
   await page.evaluate((copy) => void Object.assign(localStorage, JSON.parse(copy)), token);
   await page.reload();

@@ -154,6 +154,33 @@ export async function login(account) {
 }
 
 /**
+ * Logs out from the open profile dialog.
+ * @param {Page} page
+ */
+export async function logOut(page) {
+  await click(page, ".modal.show .btn-danger");
+  await Promise.all([page.waitForNavigation(), click(page, "converse-confirm-modal [type=submit]")]);
+  await page.waitForSelector("#converse-login-jid");
+}
+
+/**
+ * The content of the page's Web Storage and IndexedDB, as JSON.
+ * @param {Page} page
+ */
+export const storedData = (page) => page.evaluate(async () => {
+  const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+  const all = [localStorage, sessionStorage];
+  for (const { name } of await indexedDB.databases()) {
+    const database = await result(indexedDB.open(name));
+    for (const store of database.objectStoreNames) {
+      all.push(await result(database.transaction(store).objectStore(store).getAll()));
+    }
+    database.close();
+  }
+  return JSON.stringify(all);
+});
+
+/**
  * @param {Page} page
  * @param {string} account
  */

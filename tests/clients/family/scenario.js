@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { administrator, inspect } from "./admin.js";
 import {
-  ORIGIN, chatDialog, checkWindows, click, env, finish, follow, freshWindow, launch, say, screenshot, shows, step,
+  ORIGIN, chatDialog, checkWindows, click, env, finish, follow, freshWindow, launch, say, screenshot, shows, step, storedData,
 } from "./browser.js";
 import { accept, address, person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
-const { succeed } = await import(`${process.cwd()}/../push/eider.js`);
+const { succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
 
 const OTHERS = ["Anna Berg", "Bert Berg", "Clara Berg", "David Berg"];
 const password = env.EIDER_PASSWORD;
@@ -63,7 +63,12 @@ await step("the console shows names, roles, pictures and who is online", async (
   await admin.sees("family-accounts", "Erika Berg");
 });
 await step("she closes her browser, and returns logged in to 500 messages and a new group", async () => {
+  await succeed("group", "add", address("Chess"), ERIKA, env.EIDER_JULIET, "--room", `chess@conference.${env.EIDER_HOST}`);
+  for (const list of ["#chatrooms", "#converse-roster"]) await shows(phone, list, "Chess");
+  const isChess = (stored) => stored?.bookmarked && stored.name === "Chess";
+  await until("the room is cached", async () => JSON.parse(await storedData(phone)).flat().some(isChess));
   await phone.browser().close();
+  await succeed("group", "set", address("Chess"), "--remove", ERIKA);
   const choir = `choir@conference.${env.EIDER_HOST}`;
   await succeed("group", "add", address("Choir"), ERIKA, address("anna.berg"), "--room", choir);
   for (let number = 1; number <= WAITING; number++) await anna.say(ERIKA, `line ${number}`);
@@ -93,6 +98,9 @@ await step("she closes her browser, and returns logged in to 500 messages and a 
   assert.deepEqual(texts, texts.map((_, index) => `line ${WAITING - texts.length + 1 + index}`));
   assert(queries <= 9, `${queries} archive queries for three chats`);
 });
+await step("the group that she left meanwhile is gone, with its contacts", async () => {
+  await phone.waitForFunction(() => !/chess/i.test(document.querySelector("#controlbox").textContent));
+});
 await step("she finds an old message, and an open page follows the changes of groups", async () => {
   await chatDialog(phone, "Search messages", "cake");
   await shows(phone, "dialog li", "Who brings the cake?");
@@ -101,6 +109,9 @@ await step("she finds an old message, and an open page follows the changes of gr
   await shows(phone, ".chat-msg__text", "Who brings the cake?");
   await click(phone, "converse-muc-heading .fa-users");
   await shows(phone, ".occupant-list", "David Berg");
+  await (await person("bert.berg")).join(room, "Bertie");
+  await shows(phone, ".occupant-list", "Bertie");
+  await shows(phone, "converse-muc-occupants", "6 Participants");
   await succeed("group", "set", address("Family"), "--remove", address("david.berg"));
   await phone.waitForFunction(() => !/david/i.test(document.querySelector(".occupant-list").textContent));
   await anna.client.send(xml("presence", { to: `${room}/Mum` }));

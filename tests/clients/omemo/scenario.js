@@ -1,7 +1,9 @@
 // Two windows of the built-in web client exchange messages that the server cannot read.
+import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import {
-  ORIGIN, TIMEOUT_MS, chatWith, checkWindows, click, enterChat, env, finish, freshWindow, say, screenshot, shows, step,
+  ORIGIN, TIMEOUT_MS, chatWith, checkWindows, click, enterChat, env, finish, freshWindow, logOut, say, screenshot, shows, step,
+  storedData,
 } from "./browser.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
@@ -66,4 +68,18 @@ await step("an encrypted chat", async () => {
 });
 await screenshot(romeo, "omemo");
 await checkWindows();
+// After the check for complaints: the client logs that it cannot decrypt the archived messages a second time.
+await step("a logout deletes the messages, and keeps the keys and the lock", async () => {
+  await click(juliet, ".show-profile");
+  await logOut(juliet);
+  assert(!(await storedData(juliet)).includes("a secret"));
+  await say(romeo, "for the old keys");
+  await shows(romeo, ".chat-msg__text", "for the old keys");
+  await enterChat(juliet, env.EIDER_JULIET);
+  await click(juliet, `.recent-chats [title="${env.EIDER_ROMEO}"]`);
+  await shows(juliet, ".chat-msg__text", "for the old keys");
+  await juliet.waitForSelector(".toggle-omemo .fa-lock");
+  await say(juliet, "still readable");
+  await shows(romeo, ".chat-msg__text", "still readable");
+});
 await finish();
