@@ -78,7 +78,8 @@ impl Shared {
     }
 
     /// Checks a stanza from a user who is not in the room. Returns the nickname keys of the occupants who must leave for this
-    /// user to join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher affiliation.
+    /// user to join, or `None` if the user is refused. Only occupants without an affiliation make way, and only for a user
+    /// who has one.
     async fn admit(&self, room: &Room, input: &Incoming) -> Result<Option<Vec<String>>, Error> {
         let (user, stanza) = (&input.from, &input.stanza);
         // `x` is the `<x/>` element of the join that is to be checked, or `None` if there is nothing to check.
@@ -101,7 +102,9 @@ impl Shared {
         // rechecked, so the last check of any other room may be outdated.
         if own.is_none()
             && room.occupants.is_mixed()
-            && room.policies_checked.is_some_and(|last| last.found_none)
+            && room
+                .policies_checked
+                .is_some_and(|last| last.found_none && last.version == self.cache.version())
         {
             return Ok(Some(leaving));
         }
@@ -113,7 +116,7 @@ impl Shared {
             if own.as_ref().is_some_and(|own| excludes(own, jid))
                 || theirs.is_some_and(|theirs| excludes(&theirs, &user.full))
             {
-                if rank < Affiliation::Admin || rank <= occupant.affiliation {
+                if rank < Affiliation::Member || occupant.affiliation >= Affiliation::Member {
                     return Ok(None);
                 }
                 leaving.push(key.clone());

@@ -43,6 +43,17 @@ impl<T: Into<Verdict>> std::ops::BitOr<T> for Verdict {
     }
 }
 
+impl std::ops::Not for Verdict {
+    type Output = Verdict;
+    fn not(self) -> Verdict {
+        match self {
+            MustNot => Must,
+            May => May,
+            Must => MustNot,
+        }
+    }
+}
+
 /// "Must" if the condition holds, and otherwise "may".
 pub fn must_if(condition: bool) -> Verdict {
     May | condition
@@ -325,8 +336,7 @@ impl Model {
             // An occupant who is barred or on the ban list is certainly removed. If only host isolation, a block or a contact
             // policy stands in the way, they may be removed or may stay.
             let is_welcome = !room.bars(person) && !self.is_listed(person, id);
-            let is_undisturbed =
-                self.reaches_room(person, id) && !self.has_policy_conflict(person, id);
+            let is_undisturbed = self.reaches_room(person, id) && !self.may_lose_place(person, id);
             standing.occupancy = standing.occupancy & is_welcome & must_if(is_undisturbed);
             // `voice` follows from the room's settings. An occupant's role can lag behind them, so a difference makes it
             // uncertain.

@@ -81,11 +81,47 @@ impl Model {
         owners.peek().is_some() && owners.all(|owner| self.excludes(owner, HOST[person]))
     }
 
-    /// Whether a contact policy stands between a person and an occupant, or all owners. The room then decides who stays.
+    /// Whether a contact policy stands between a person and an occupant, or all owners.
     pub fn has_policy_conflict(&self, person: Person, room: RoomId) -> bool {
         let mut occupants =
             EVERYBODY.filter(|one| self.rooms[room].people[*one].occupancy != MustNot);
         occupants.any(|one| self.policy_separates(person, one)) || self.owners_exclude(person, room)
+    }
+
+    /// Whether `occupant` has to leave when `newcomer` joins.
+    fn makes_way(&self, occupant: Person, newcomer: Person, id: RoomId) -> bool {
+        let is_member = |person: Person| self.rooms[id].rank(person) >= Rank::Member;
+        self.policy_separates(occupant, newcomer) && is_member(newcomer) && !is_member(occupant)
+    }
+
+    /// Whether a contact policy can remove an occupant without a join: at the room's next check, or when a subscriber writes.
+    pub fn may_lose_place(&self, person: Person, id: RoomId) -> bool {
+        let is_cause = |(other, standing): (Person, &Standing)| {
+            (standing.occupancy != MustNot && self.excludes(person, HOST[other]))
+                || (standing.subscribed.is_some() && self.makes_way(person, other, id))
+        };
+        self.owners_exclude(person, id) || self.rooms[id].people.iter().enumerate().any(is_cause)
+    }
+
+    /// Whether the contact policies between a person and the occupants let the person join.
+    pub fn finds_place(&self, person: Person, id: RoomId) -> Verdict {
+        let people = &self.rooms[id].people;
+        let is_kept_out = EVERYBODY
+            .filter(|one| self.policy_separates(person, *one) && !self.makes_way(*one, person, id))
+            .fold(MustNot, |verdict, one| verdict | people[one].occupancy);
+        !is_kept_out | people[person].occupancy
+    }
+
+    /// Removes the occupants who make way for a join. They may also have left for one that is then refused for its nickname.
+    pub fn make_way_for(&mut self, newcomer: Person, id: RoomId, is_accepted: bool) {
+        let has_arrived = is_accepted && self.rooms[id].people[newcomer].occupancy == MustNot;
+        for person in EVERYBODY {
+            if self.makes_way(person, newcomer, id)
+                && self.rooms[id].people[person].occupancy == Must
+            {
+                self.rooms[id].people[person].occupancy = May & !has_arrived;
+            }
+        }
     }
 
     /// Whether the room deals with a person at all. This is part of every decision on entering, reading and writing.
@@ -97,12 +133,11 @@ impl Model {
         by_owners & is_welcome & self.reaches_room(person, id)
     }
 
-    /// Whether a person can join or subscribe.
+    /// Whether a person can join or subscribe, whoever else is in the room.
     pub fn may_enter(&self, person: Person, id: RoomId, knows_password: bool) -> Verdict {
         let room = &self.rooms[id];
         let by_password = room.is_inside(person) | room.password.is_none() | knows_password;
-        let is_clear_cut =
-            room.people[person].occupancy != May && !self.has_policy_conflict(person, id);
+        let is_clear_cut = room.people[person].occupancy != May;
         self.admits(person, id) & by_password & !self.filtered[person] & must_if(is_clear_cut)
     }
 

@@ -258,8 +258,10 @@ pub async fn join(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(room.exists && life.model.is_online(who) && room.people[who].occupancy != Must);
     require!(step.tries_forbidden || !room.bars(who));
     let (nick, password, is_own) = narrate_entry(life, step, "joins");
-    let verdict = life.model.may_enter(who, id, step.on) & is_own;
-    require!(send_join(life, &nick, &password, verdict).await?);
+    let verdict = life.model.may_enter(who, id, step.on) & life.model.finds_place(who, id) & is_own;
+    let is_accepted = send_join(life, &nick, &password, verdict).await?;
+    life.model.make_way_for(who, id, is_accepted);
+    require!(is_accepted);
     life.model.rooms[id].people[who].occupancy = Must;
     // The checks after this step expect the room's history only for somebody who has just joined.
     life.model.joined[who] = Some(id);
@@ -291,6 +293,7 @@ pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
     // Occupants and admins may be spared the password, so `may_enter` is told that it is known, and it is judged here instead.
     let is_spared = May & (room.is_inside(who) | (room.rank(who) >= Rank::Admin));
     let verdict = model.may_enter(who, id, true) & (is_spared | step.on | room.password.is_none());
+    let verdict = verdict & must_if(!model.has_policy_conflict(who, id));
     let (verdict, xml) = if is_new {
         let (nick, password, is_own) = narrate_entry(life, step, "subscribes to");
         let event = "<event node='urn:xmpp:mucsub:nodes:messages'/>";
