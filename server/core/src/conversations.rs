@@ -43,7 +43,7 @@ use crate::spec::Component;
 /// The highest unread count of a conversation.
 pub(crate) const UNREAD_MAX: usize = 100;
 /// The most rooms in a list.
-pub(crate) const ROOMS_MAX: u32 = 5_000;
+const ROOMS_MAX: u32 = 5_000;
 /// The most windows (ranges of archive rows) that one storage call reads.
 const WINDOWS_MAX: usize = 128;
 /// The size above which a page of latest messages ends early.

@@ -26,7 +26,7 @@ use super::summary::{Silent, Summary};
 use super::tallies::Tally;
 use crate::account::cache::CachedAccount;
 use crate::account::reach::PrivacyList;
-use crate::conversations::{self, Conversation, ROOMS_MAX, is_local_room, is_message};
+use crate::conversations::{self, Conversation, is_local_room, is_message};
 use crate::peers::FeatureLevel;
 
 /// After this time, a notification is sent without what is still being read from the database.
@@ -384,15 +384,12 @@ impl Push {
             return None;
         }
 
-        let subscribed = self
+        let row = self
             .storage
-            .room_memberships(peer, true, "", ROOMS_MAX)
+            .room_affiliation_of(from.domain(), from.localpart()?, peer)
             .await
-            .ok()?;
-        subscribed
-            .iter()
-            .any(|room| room.jid == from.bare_str())
-            .then_some(author)
+            .ok()??;
+        row.subscription.is_some().then_some(author)
     }
 }
 
