@@ -32,6 +32,7 @@ use self::cache::Cache;
 pub use self::change::{Change, StateWriter, Target};
 use self::entry::Entries;
 pub use self::entry::{Conversation, Place, index_after, total};
+pub use self::recent_rooms::recent_subscriptions;
 pub use self::scan::{is_message, is_reply};
 pub(crate) use self::state::NO_STATES;
 pub use self::state::{Bookmarked, Mute, State, States};

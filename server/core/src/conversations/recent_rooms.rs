@@ -1,4 +1,4 @@
-//! Selects the rooms of a conversation list. If there are too many, it keeps those with the newest messages.
+//! Selects the rooms of a conversation list or a session. If there are too many, it keeps those with the newest messages.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -11,12 +11,47 @@ use super::{Listed, ROOMS_MAX, WINDOWS_MAX, window_of};
 /// The time of each room's latest activity, by its id. `None` if its archive is empty or unavailable.
 type Times = HashMap<i64, Option<i64>>;
 
+#[derive(Clone, Copy)]
+struct Selection {
+    only_subscribed: bool,
+    limit: u32,
+}
+
+/// The `limit` most recently active rooms that an account is subscribed to. `limit` must not be 0.
+///
+/// # Errors
+/// If the database fails.
+pub async fn recent_subscriptions(
+    storage: &dyn Storage,
+    account: &str,
+    limit: u32,
+) -> Result<Listed<RoomMembership>, Error> {
+    let selection = Selection {
+        only_subscribed: true,
+        limit,
+    };
+    select(storage, account, &Cache::default(), selection).await
+}
+
 pub(super) async fn read(
     storage: &dyn Storage,
     account: &str,
     cache: &Cache,
 ) -> Result<Listed<RoomMembership>, Error> {
-    let limit = ROOMS_MAX as usize;
+    let selection = Selection {
+        only_subscribed: false,
+        limit: ROOMS_MAX,
+    };
+    select(storage, account, cache, selection).await
+}
+
+async fn select(
+    storage: &dyn Storage,
+    account: &str,
+    cache: &Cache,
+    selection: Selection,
+) -> Result<Listed<RoomMembership>, Error> {
+    let limit = selection.limit as usize;
     let mut rooms: Vec<RoomMembership> = Vec::new();
     let mut times = Times::new();
     let mut is_truncated = false;
@@ -24,7 +59,7 @@ pub(super) async fn read(
     let mut next = Some(String::new());
     while let Some(after) = next {
         let page = storage
-            .room_memberships(account, false, &after, ROOMS_MAX)
+            .room_memberships(account, selection.only_subscribed, &after, selection.limit)
             .await?;
         next = page.get(limit - 1).map(|last| last.jid.clone());
         rooms.extend(page);

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::tasks;
+use eider_core::conversations::recent_subscriptions;
 use eider_core::messages::writer::Stored;
 use eider_core::peers::{handled, messages};
 use eider_core::sessions::SessionHandle;
@@ -102,14 +103,12 @@ impl Shared {
         if !self.may_subscribe(account) {
             return Ok(BTreeMap::new());
         }
-        let all = self
-            .storage
-            .room_memberships(account.as_str(), true, "", SEATS_MAX)
-            .await?;
-        if all.len() == SEATS_MAX as usize {
-            tracing::warn!(%account, limit = SEATS_MAX, "an account is subscribed to too many rooms; the rest are ignored");
+        let recent = recent_subscriptions(&*self.storage, account.as_str(), SEATS_MAX).await?;
+        if recent.is_truncated {
+            tracing::warn!(%account, limit = SEATS_MAX, "an account has too many subscriptions; the least recent are ignored");
         }
-        let all = all
+        let all = recent
+            .items
             .into_iter()
             .filter_map(|row| Some((BareJid::parse(&row.jid).ok()?, row)));
         Ok(all
