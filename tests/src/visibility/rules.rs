@@ -196,7 +196,7 @@ impl Model {
                 receipts[author].copy = arrives | May;
                 receipts[to].copy = arrives;
                 let is_muted = self.settings_of(to, Address::Person(author)).is_muted;
-                receipts[to].push = arrives & must_if(is_new) & !is_muted;
+                receipts[to].push = arrives & must_if(is_new) & !is_muted & self.is_enabled(to);
                 receipts[to].due_by = (arrives == Must).then_some(Delivery);
                 // The hook gets the messages from and to host B. It may also get one from B that does not arrive.
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
@@ -238,7 +238,7 @@ impl Model {
             false => (Mention, mention == Must && is_awaited),
         };
         let wakes = self.wakes(person, id, message);
-        let push = reads & (is_known | room.is_inside(person)) & wakes;
+        let push = reads & (is_known | room.is_inside(person)) & wakes & self.is_enabled(person);
         // The end of a subscription can count as leaving the room, so a former subscriber need not be notified.
         let push = push & must_if(is_subscribed || !self.accounts[person].has_subscribed[id]);
         let push = push & (is_exempt | !self.excludes(person, HOST[author]));
@@ -274,6 +274,7 @@ impl Model {
             };
             let is_allowed = |person: &Person| {
                 would_notify(*person)
+                    && self.is_enabled(*person)
                     && !self.excludes(*person, HOST[message.author])
                     && self.expect(Sighting(*person, Conversations, value)) != MustNot
             };
