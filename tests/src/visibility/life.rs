@@ -204,6 +204,9 @@ impl<'a> Life<'a> {
         let mut others = EVERYBODY.filter(|one| *one != self.step.who && fits(*one));
         let name = others.find_map(|one| self.model.profile(one, Field::Name))?;
         self.step.whom = self.model.profiles[&name].owner;
+        // The refusal can quote the name.
+        self.permitted
+            .insert(Sighting(self.step.who, Route::OtherStanza, name));
         Some(self.names.value(name))
     }
 

@@ -222,6 +222,8 @@ pub struct Profile {
     /// For an avatar, whether the vCard must show it. That is so if its access model was `open` when it was published, and the
     /// owner has changed no access model since.
     pub is_in_card: bool,
+    /// Who could read it in the vCard at some time. A push notification from that time may still be under way.
+    pub past_readers: BTreeSet<Person>,
 }
 
 #[derive(Default)]
@@ -354,5 +356,20 @@ impl Model {
         }
         // A push notification can show the newest unread message instead of its own, so older messages may now appear in one.
         self.allow_late_pushes();
+        self.record_readers();
+    }
+
+    fn record_readers(&mut self) {
+        let mut readable = Vec::new();
+        for (&value, profile) in &self.profiles {
+            let all = EVERYBODY.map(|reader| Sighting(reader, Route::Card(profile.owner), value));
+            readable.extend(all.filter(|one| self.expect(*one) != MustNot));
+        }
+
+        for Sighting(reader, _, value) in readable {
+            if let Some(profile) = self.profiles.get_mut(&value) {
+                profile.past_readers.insert(reader);
+            }
+        }
     }
 }

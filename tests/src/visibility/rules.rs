@@ -447,8 +447,14 @@ impl Model {
             (Card(_), Field::Avatar) => published & must_if(profile.is_in_card),
             (Card(_), Field::Name | Field::Email) if HOST[reader] == HOST[owner] => served,
             (Card(_), Field::Name | Field::Email) => served & is_contact,
-            // Rosters, bookmarks and push notifications show display names.
-            (_, Field::Name) => May,
+            (Conversations | ApiConversations, Field::Name) => {
+                May & self.expect_profile(reader, Card(owner), value)
+            }
+            (Push, Field::Name) => May & profile.past_readers.contains(&reader),
+            // The roster names the members of a shared group, even blocked ones. Contacts can get the name as a nickname event.
+            (OtherStanza | Export, Field::Name) => {
+                May & (is_contact | (HOST[reader] == HOST[owner]))
+            }
             (Pep(of, node), _) => published & (of == owner && node == field),
             (OtherStanza, Field::Avatar | Field::Diary) => published & May,
             (Nodes(host), _) if host != HOST[owner] => MustNot,

@@ -28,6 +28,7 @@ fn record(model: &mut Model, owner: Person, field: Field, replaces: &[Field]) {
         owner,
         field,
         is_current: true,
+        past_readers: BTreeSet::new(),
         is_in_card: model.accounts[owner].access.get(&field) == Some(&"open"),
     };
     model.profiles.insert(model.now, profile);
