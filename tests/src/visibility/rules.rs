@@ -288,10 +288,11 @@ impl Model {
     }
 
     /// Records the retraction of a chat message and its corrections. Only the archives on host B erase them. They must do so if
-    /// they certainly had the message and the retraction arrives. Otherwise they may keep it or not.
-    pub fn retract_chat(&mut self, target: ValueId, to: Person) {
+    /// they certainly had the named version and the retraction arrives. Otherwise they may keep it or not.
+    pub fn retract_chat(&mut self, version: ValueId, to: Person) {
+        let target = self.messages[&version].original.unwrap_or(version);
         let author = self.messages[&target].author;
-        let before = self.messages[&target].receipts;
+        let before = self.messages[&version].receipts;
         let arrives = self.reaches(author, to) && self.is_enabled(to);
         let all = self.messages.iter_mut();
         for (_, message) in

@@ -55,7 +55,9 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
         Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
     };
     let is_accepted = if is_client {
-        let payload = format!("<body>{body}</body>{xml}");
+        let origin = origin_id(life, life.model.now);
+        let payload =
+            format!("<body>{body}</body><origin-id xmlns='urn:xmpp:sid:0' id='{origin}'/>{xml}");
         life.send(tag, &jid, &payload).await?
     } else {
         let from = life.names.jid(who);
@@ -164,6 +166,23 @@ pub async fn edit(life: &mut Life<'_>, step: Step) -> Result<()> {
     }
 }
 
+/// Chooses the original or one of its corrections, except those that a room has refused.
+fn choose_version(model: &Model, step: Step, original: ValueId) -> ValueId {
+    let mut versions = vec![original];
+    for (&value, message) in &model.messages {
+        let is_chat = matches!(message.to, Address::Person(_));
+        if message.original == Some(original) && (is_chat || message.is_in_room) {
+            versions.push(value);
+        }
+    }
+    step.choose(&versions)
+}
+
+/// The origin-id of a client's message. It differs from the `id`, so that a retraction names only one of them.
+fn origin_id(life: &Life<'_>, value: ValueId) -> String {
+    format!("origin-{}", life.message_id(value))
+}
+
 /// The id of a message in its room's archive.
 async fn stanza_id(life: &Life<'_>, room: RoomId, value: ValueId) -> Result<String> {
     let host = ROOM_HOST[room];
@@ -188,15 +207,23 @@ pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
         return Ok(());
     };
     require!(step.via != Via::Command && set_target(life, to));
-    life.narrate(&format!("{} retracts step {target}", author(step)));
-    let id = match to {
-        Address::Person(_) => life.message_id(target),
-        Address::Room(room) => stanza_id(life, room, target).await?,
+    let version = choose_version(&life.model, step, target);
+    let has_origin_id = !life.model.messages[&version].is_by_admin;
+    // The division makes this choice independent of that of the version.
+    let (kind, id) = match (step.pick / 12 % 3, to) {
+        (0, Address::Room(room)) => ("stanza-id", stanza_id(life, room, version).await?),
+        (1, _) if has_origin_id => ("origin-id", origin_id(life, version)),
+        _ => ("id", life.message_id(version)),
     };
+    life.narrate(&format!(
+        "{} retracts step {version} by its {kind}",
+        author(step)
+    ));
+
     let xml = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
     // For a chat, the model decides by itself whose copies the retraction reaches. In a room, it counts only if it was accepted.
     match (to, transmit(life, to, "retracted", &xml).await?) {
-        (Address::Person(to), _) => life.model.retract_chat(target, to),
+        (Address::Person(to), _) => life.model.retract_chat(version, to),
         (Address::Room(_), true) => lose_with_corrections(&mut life.model, target),
         (Address::Room(_), false) => {}
     }
@@ -213,12 +240,13 @@ pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
     let jid = life.names.room(step.room);
     require!(step.via != Via::Client || life.model.is_online(who));
     let author = life.model.messages[&target].author;
-    let id = stanza_id(life, step.room, target).await?;
+    let version = choose_version(&life.model, step, target);
+    let id = stanza_id(life, step.room, version).await?;
     if step.via == Via::Command {
         life.narrate(&format!("$admin retracts all posts of {}", NAME[author]));
         life.model.lose_in_rooms(|_, one| one.author == author);
     } else {
-        life.narrate(&format!("$actor moderates the message of step {target}"));
+        life.narrate(&format!("$actor moderates the message of step {version}"));
     }
     if step.via == Via::Client {
         let verdict = requires_rank(life, Rank::Admin) & life.model.rooms[step.room].is_inside(who);
