@@ -106,6 +106,10 @@ pub struct Standing {
     pub occupancy: Verdict,
     /// Whether the person may speak, if they are in the room.
     pub voice: Verdict,
+    /// Whether the person's voice was revoked while they were a member.
+    pub is_muted: Verdict,
+    /// Whether a moderator has set `voice` for this visit of somebody without an affiliation.
+    pub has_assigned_role: bool,
     /// Whether the room has reserved a nickname for the person.
     pub has_nickname: Verdict,
     /// Whether the person has registered with the room (XEP-0045 §7.10).
@@ -122,6 +126,21 @@ impl Standing {
         self.rank = rank;
         self.has_nickname = self.has_nickname & May;
         self.subscribed.take_if(|_| rank < Rank::Member);
+    }
+
+    /// `rank` includes the affiliation of the person's domain.
+    fn settle_voice(&mut self, rank: Rank, is_moderated: bool) {
+        // The manual does not say whether a mute outlasts the membership.
+        self.is_muted = self.is_muted & must_if(rank == Rank::Member) & (rank < Rank::Admin);
+        self.has_assigned_role &= self.occupancy == Must && rank == Rank::None;
+        if self.has_assigned_role {
+            return;
+        }
+
+        // An occupant's role can lag behind the room's settings, so a difference makes it uncertain.
+        let voice = !self.is_muted & (!is_moderated || rank >= Rank::Member);
+        let is_lagging = self.occupancy != MustNot && self.voice != voice;
+        self.voice = if is_lagging { May } else { voice };
     }
 }
 
@@ -340,11 +359,7 @@ impl Model {
             let is_welcome = !room.bars(person) && !self.is_listed(person, id);
             let is_undisturbed = self.reaches_room(person, id) && !self.may_lose_place(person, id);
             standing.occupancy = standing.occupancy & is_welcome & must_if(is_undisturbed);
-            // `voice` follows from the room's settings. An occupant's role can lag behind them, so a difference makes it
-            // uncertain.
-            let voice = Must & (!room.is_moderated || room.rank(person) >= Rank::Member);
-            let is_lagging = standing.occupancy != MustNot && standing.voice != voice;
-            standing.voice = if is_lagging { May } else { voice };
+            standing.settle_voice(room.rank(person), room.is_moderated);
             self.accounts[person].has_subscribed[id] |= standing.subscribed.is_some();
             self.rooms[id].people[person] = standing;
         }

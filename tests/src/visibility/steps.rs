@@ -23,6 +23,7 @@ mod accounts;
 mod conversations;
 mod messages;
 mod profiles;
+mod roles;
 mod rooms;
 
 use futures_util::future::LocalBoxFuture;
@@ -56,7 +57,7 @@ pub static KINDS: &[Kind] = kinds![
     accounts::blockroom 2 All, accounts::isolate 2 All, accounts::blocking 3 All, accounts::restart 1 All,
     rooms::create 2 Room, rooms::destroy 1 Room, rooms::configure 8 Room, rooms::affiliate 8 Room, rooms::invite 3 Room,
     rooms::join 8 Room, rooms::leave 3 Room, rooms::subscribe 6 Room, rooms::register 5 Room, rooms::banlist 3 All,
-    rooms::filter 2 Nothing,
+    rooms::filter 2 Nothing, roles::kick 4 Room, roles::voice 8 Nothing,
     messages::chat 6 Chat, messages::say 14 Room, messages::edit 3 Room, messages::retract 4 Room, messages::moderate 4 All,
     messages::clear 2 Room, messages::forget 2 Chat, conversations::arrange 6 All,
     profiles::card 3 Profile, profiles::publish 4 Profile, profiles::restrict 2 Profile, profiles::assign 4 Profile,

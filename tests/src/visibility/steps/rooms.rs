@@ -24,7 +24,7 @@
 
 use super::*;
 
-const MUC: &str = "http://jabber.org/protocol/muc";
+pub const MUC: &str = "http://jabber.org/protocol/muc";
 
 /// Selects and returns the actor: the room's highest-ranking online user, or the step's random
 /// person if the step tries something that should be refused (`tries_forbidden`).
@@ -156,7 +156,12 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     let room = &mut life.model.rooms[id];
     match name {
         "membersonly" => room.is_members_only = step.on,
-        "moderatedroom" => room.is_moderated = step.on,
+        "moderatedroom" => {
+            room.is_moderated = step.on;
+            for standing in &mut room.people {
+                standing.has_assigned_role = false;
+            }
+        }
         "enablelogging" => room.has_no_public_log = step.on,
         "hidehistory" => room.hides_history = step.on,
         _ => room.password = step.on.then(|| secret.clone()),
