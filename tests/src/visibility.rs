@@ -21,6 +21,7 @@ mod routes;
 mod rules;
 mod site;
 mod steps;
+mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,6 +37,7 @@ use serde_json::{Value, json};
 use self::model::Verdict::{May, Must, MustNot};
 use self::{
     cast::*, checks::*, life::*, list::*, model::*, receivers::*, routes::*, site::*, steps::*,
+    tally::*,
 };
 use crate::scripts::{client::Client, xml::Node};
 
@@ -141,6 +143,8 @@ pub async fn run(options: Options) -> Result<()> {
             break;
         }
     }
+    site.tally.lock().print();
+
     let advice = "repeat one with --lives 1 --seed SEED";
     ensure!(failed.is_empty(), "the seeds {failed:?} failed; {advice}");
     Ok(())

@@ -114,6 +114,7 @@ impl Life<'_> {
     async fn read_as(&self, who: Person, clients: &mut [Client], topic: Topic) -> Result<usize> {
         let routes = requests(&self.model, who, topic, self.step);
         for &route in &routes {
+            self.count(who, route);
             let wait = Wait::new(self.timeout);
             let mut found = BTreeSet::new();
             loop {
@@ -137,6 +138,10 @@ impl Life<'_> {
             }
         }
         Ok(routes.len())
+    }
+
+    fn count(&self, reader: Person, route: Route) {
+        self.site.tally.lock().count(&self.model, reader, route);
     }
 
     fn required(&self, reader: Person, route: Route) -> impl Iterator<Item = Sighting> {
@@ -164,6 +169,7 @@ impl Life<'_> {
         // A stanza that is required now must arrive in this step. Push notifications and hook events are kept for `check_end`.
         self.received.retain(|one| streams().all(|of| of != one.1));
         for person in EVERYBODY.filter(|person| self.model.is_online(*person)) {
+            streams().for_each(|route| self.count(person, route));
             for one in streams().flat_map(|route| self.model.sightings(person, route)) {
                 let verdict = self.model.expect(one);
                 self.permitted.extend((verdict != MustNot).then_some(one));
@@ -285,6 +291,8 @@ impl Life<'_> {
             self.site.call(Host::A, "message-send", message).await?;
             required.extend(self.required(person, Route::Push));
         }
+        self.count(FIRST[1], Route::Hook);
+        LOCALS.for_each(|person| self.count(person, Route::Push));
         self.read(Topic::AllAndExports).await?;
         let mut badge_due = Vec::new();
         let wait = Wait::new(PUSH_TIMEOUT);

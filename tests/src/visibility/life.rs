@@ -127,6 +127,7 @@ impl<'a> Life<'a> {
             return outcome.map(|()| false);
         }
         self.steps.push(step);
+        self.site.tally.lock().kinds_taken.insert(step.kind.name);
         outcome?;
         // Most kinds of step can replace or cancel a push notification that is still queued. After such a step, the model no
         // longer requires the notifications of the messages so far.

@@ -30,6 +30,7 @@ pub struct Site {
     pub lives: AtomicUsize,
     /// The names of the routes on which leaks do not fail the test.
     pub unchecked_routes: Vec<String>,
+    pub tally: parking_lot::Mutex<Tally>,
     /// Holds the task that runs `serve`, so that it stops when the site is dropped.
     receivers: tokio::task::JoinSet<()>,
 }
@@ -78,6 +79,7 @@ impl Site {
             records: Arc::default(),
             lives: AtomicUsize::new(1),
             unchecked_routes: Vec::new(),
+            tally: parking_lot::Mutex::default(),
             receivers: tokio::task::JoinSet::new(),
             members,
             cluster,
