@@ -22,6 +22,7 @@ mod rules;
 mod site;
 mod steps;
 mod tally;
+mod themes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +38,7 @@ use serde_json::{Value, json};
 use self::model::Verdict::{May, Must, MustNot};
 use self::{
     cast::*, checks::*, life::*, list::*, model::*, receivers::*, routes::*, site::*, steps::*,
-    tally::*,
+    tally::*, themes::*,
 };
 use crate::scripts::{client::Client, xml::Node};
 
@@ -153,34 +154,57 @@ pub async fn run(options: Options) -> Result<()> {
 /// Draws and takes the steps of one life.
 async fn live(life: &mut Life<'_>, seed: u64, options: &Options) -> Result<()> {
     let random = Seeded::new(seed, "visibility");
-    let mut kinds = Vec::new();
     life.reads_everything = options.every_route;
-    for kind in KINDS.iter().filter(|kind| options.allows(kind)) {
-        // Most lives leave out some kinds, so that the others meet more often ("swarm testing").
-        let takes_all = seed.is_multiple_of(3) || !options.only.is_empty();
-        if takes_all || BASIC.contains(&kind.name) || random.below(2) == 0 {
-            kinds.extend(vec![kind; kind.weight]);
-        }
-    }
-    ensure!(!kinds.is_empty(), "the options leave no kind of step");
     // Every life begins by creating a room on each host.
     for step in opening(&random) {
         life.take(step).await?;
     }
-    for _ in 0..options.steps {
-        let kind = kinds[random.below(kinds.len() as u64) as usize];
-        // Most draws make no sense, such as leaving a room that one is not in. `take` skips those and returns false.
-        for _ in 0..20 {
-            if life.take(Step::draw(kind, &random)).await? {
-                break;
-            }
-        }
+    for phase in phases(seed, options) {
+        play(life, &phase, &random, options).await?;
     }
     // A life ends with a message to each room, and with everybody logging in to fetch offline messages.
     for step in closing(&random).filter(|step| options.allows(step.kind)) {
         life.take(step).await?;
     }
     life.check_end().await
+}
+
+/// Draws and takes the steps of one phase. Follow-ups count towards its length.
+async fn play(
+    life: &mut Life<'_>,
+    phase: &Phase,
+    random: &Seeded,
+    options: &Options,
+) -> Result<()> {
+    ensure!(!phase.kinds.is_empty(), "the options leave no kind of step");
+    let length = usize::from(options.steps).div_ceil(PHASES);
+    let end = life.steps.len() + length;
+
+    // The draws are limited, because a phase can run out of possible steps.
+    for _ in 0..length * 10 {
+        let kind = phase.kinds[random.below(phase.kinds.len() as u64) as usize];
+        // Most draws make no sense, such as leaving a room that one is not in. `take` skips those and returns false.
+        for attempt in 0..20 {
+            let mut step = Step::draw(kind, random);
+            if attempt < 15 {
+                step.room = phase.room;
+            }
+
+            if life.take(step).await? {
+                for next in follow_ups(step, random) {
+                    if options.allows(next.kind) {
+                        life.take(next).await?;
+                    }
+                }
+                break;
+            }
+        }
+
+        if life.steps.len() >= end {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Writes the story of a failure, and cleans up.

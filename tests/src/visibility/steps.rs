@@ -64,18 +64,6 @@ pub static KINDS: &[Kind] = kinds![
     profiles::node 2 Profile,
 ];
 
-/// The kinds that every life has. Most lives leave out some of the others, so that the remaining ones meet more often.
-pub const BASIC: [&str; 9] = [
-    "login",
-    "logout",
-    "reuse",
-    "create",
-    "configure",
-    "affiliate",
-    "join",
-    "say",
-    "chat",
-];
 /// The kinds after which a queued push notification must still be sent. Any other kind may replace or cancel it.
 pub const KEEPS_PUSH_QUEUE: [&str; 4] = ["login", "logout", "chat", "say"];
 
@@ -149,6 +137,25 @@ impl Step {
     pub fn or<T>(self, if_on: T, if_off: T) -> T {
         if self.on { if_on } else { if_off }
     }
+}
+
+/// The steps that put a step's effect to the test, if chance would rarely draw them.
+pub fn follow_ups(step: Step, random: &Seeded) -> Vec<Step> {
+    let names: &[&str] = match step.kind.name {
+        "voice" => &["say", "leave", "join", "say"],
+        "kick" => &["say"],
+        "disable" if step.on => &["chat"],
+        _ => &[],
+    };
+    let by_other_party = |name: &&str| Step {
+        whom: step.who,
+        via: Via::Client,
+        // A join gives the password, and a chat keeps its two people.
+        on: *name == "join",
+        tries_forbidden: true,
+        ..Step::named(name, step.whom, step.room, random)
+    };
+    names.iter().map(by_other_party).collect()
 }
 
 /// A life begins with the creation of a room on each host.
