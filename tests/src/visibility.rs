@@ -159,6 +159,11 @@ async fn live(life: &mut Life<'_>, seed: u64, options: &Options) -> Result<()> {
     for step in opening(&random) {
         life.take(step).await?;
     }
+    for step in first_deletion(&random) {
+        if options.allows(step.kind) {
+            life.take(step).await?;
+        }
+    }
     for phase in phases(seed, options) {
         play(life, &phase, &random, options).await?;
     }

@@ -163,6 +163,15 @@ pub fn opening(random: &Seeded) -> [Step; 2] {
     [0, 1].map(|room| Step::named("create", FIRST[room], room, random))
 }
 
+/// Every life clears one history that certainly has a message.
+pub fn first_deletion(random: &Seeded) -> [Step; 2] {
+    ["chat", "forget"].map(|name| Step {
+        whom: FIRST[1],
+        via: Via::Client,
+        ..Step::named(name, FIRST[0], 0, random)
+    })
+}
+
 /// A life ends with a message to each room that mentions everybody, and with everybody fetching their offline messages.
 pub fn closing(random: &Seeded) -> impl Iterator<Item = Step> {
     let say = |room: RoomId| Step::named("say", FIRST[ROOM_HOST[room] as usize], room, random);

@@ -275,8 +275,8 @@ pub async fn clear(life: &mut Life<'_>, step: Step) -> Result<()> {
         .await
 }
 
-/// Clears an account's history. Undelivered messages stay, and the server records deliveries with a delay. The model therefore
-/// cannot predict which messages are gone, and reads the archive to find out.
+/// Clears an account's history. The messages that it has sent must be gone. Undelivered messages stay, and the server records
+/// deliveries with a delay, so the model reads from the archive which of the received ones are left.
 pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);
@@ -294,7 +294,8 @@ pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
     // A message with a `due_by` must still be delivered to this person. The model keeps it, so deleting it fails the test.
     for (value, message) in &mut life.model.messages {
         let is_chat = matches!(message.to, Address::Person(_));
-        if is_chat && message.receipts[who].due_by.is_none() && !kept.contains(value) {
+        let is_gone = message.author == who || !kept.contains(value);
+        if is_chat && message.receipts[who].due_by.is_none() && is_gone {
             message.receipts[who].lose();
         }
     }
