@@ -1,0 +1,291 @@
+// The public API. The modules in src/ are type-checked against this file.
+
+/** Starts to connect, and reconnects until `close` or `logout` is called, or the login is refused. */
+export function createChat(options: Options): Chat;
+/** For a trusted browser. All its tabs share the login, the outbox and the drafts. */
+export function indexedDbStore(name?: string): Store;
+/** Keeps nothing beyond the page or the process. */
+export function memoryStore(): Store;
+
+export interface Options {
+    /** For example `wss://example.org:5443/ws`. `ws:` is accepted only for loopback addresses. */
+    url: string;
+    address: string;
+    /** A password, or a function that returns a password or a fresh JWT. Omit it to use the device token in the store. */
+    password?: string | (() => string | Promise<string>);
+    /** A device token (XEP-0484) that was issued elsewhere, with its user agent id. It is used if the store is empty. */
+    token?: { device: string; secret: string };
+    /** The default is `memoryStore()`. */
+    store?: Store;
+    /** The names in the user's list of devices. */
+    device?: { software: string; name?: string };
+    /** Changes the URL to which a file is uploaded, for example to that of a proxy. */
+    uploadUrl?(url: string): string;
+    /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
+    WebSocket?: new (url: string, protocol: string) => unknown;
+}
+
+/** A value that changes. `get` returns the same object until then. Both functions work without their object. */
+export interface Live<T> {
+    get: () => T;
+    subscribe: (listener: (value: T) => void) => () => void;
+}
+
+export interface Reason {
+    /** An XMPP error condition such as `forbidden`, or one of the library's own codes, which the README lists. */
+    code: string;
+    /** An explanation in English. */
+    message: string;
+}
+
+export class ChatError extends Error implements Reason {
+    code: string;
+    /** Whether the same call may succeed later. It may also have taken effect already. */
+    isTemporary: boolean;
+}
+
+export interface Status {
+    /** `connecting` is the first attempt, and `offline` covers all later ones. `logged-out` and `closed` are final. */
+    state: 'connecting' | 'online' | 'offline' | 'logged-out' | 'closed';
+    error?: Reason;
+}
+
+export interface Chat {
+    readonly address: string;
+    readonly status: Live<Status>;
+    /** The pinned ones first, and otherwise the newest. It is undefined until the first list has arrived. */
+    readonly conversations: Live<readonly Summary[] | undefined>;
+    /** The messages and changes in this device's outbox, including failed ones. */
+    readonly unsent: Live<readonly { conversation: string; state: Message['state']; error?: Reason }[]>;
+    /** Returns the same object for the same address, and makes no request. */
+    conversation(address: string): Conversation;
+    /** Reports others' new messages as they arrive. It can miss or repeat some around a reconnection, unlike a timeline. */
+    onMessage(listener: (message: Message) => void): () => void;
+    /** The newest 50 messages with these words. A remote group is searched only if it is named. */
+    search(words: string, options?: { conversation?: string }): Promise<Message[]>;
+
+    readonly people: People;
+    readonly groups: Groups;
+    readonly push: Push;
+    readonly pubsub: Pubsub;
+    /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
+    request(type: 'get' | 'set', payload: XmlElement, to?: string): Promise<XmlElement | undefined>;
+
+    /** Connects or tests the connection now. Call it when the network returns, or the app comes to the foreground. */
+    reconnect(): void;
+    /** Disconnects, and keeps what is in the store. */
+    close(): Promise<void>;
+    /** Removes the account from the store, with its outbox. Returns whether the server has ended the token and push, too. */
+    logout(): Promise<boolean>;
+}
+
+export interface Flags {
+    pinned: boolean;
+    muted: boolean;
+    /** The next message ends this. */
+    archived: boolean;
+    markedUnread: boolean;
+}
+
+export interface Summary extends Flags {
+    address: string;
+    name?: string;
+    isGroup: boolean;
+    /** Whether it is a group that the user has left, or cannot enter any more. */
+    left: boolean;
+    /** At most 100. */
+    unread: number;
+    /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
+    latest?: Message;
+}
+
+export interface Content {
+    text?: string;
+    file?: File;
+    replyTo?: Message;
+    /** The app's own elements. Each needs an `xmlns` attribute. */
+    elements?: readonly XmlElement[];
+}
+
+export interface Conversation {
+    readonly address: string;
+    /** Opens the newest messages, or those around a search result. Close it when it leaves the screen. */
+    timeline(options?: { around?: Message }): Timeline;
+
+    /** Resolves with the message's key once it is in the outbox. Edits, reactions and retractions are queued there too. */
+    send(content: Content): Promise<string>;
+    edit(message: Message, text: string): Promise<void>;
+    /** Replaces all of the user's reactions to the message. */
+    react(message: Message, emojis: readonly string[]): Promise<void>;
+    retract(message: Message): Promise<void>;
+    /** Queues a message that has an `error` again, or its failed changes. */
+    retry(message: Message): Promise<void>;
+    /** Removes a message or its changes from the outbox. Returns false if it is too late for that. */
+    discard(message: Message): Promise<boolean>;
+
+    /** Marks everything up to this message as read, on all devices. A contact learns that, but a group does not. */
+    markRead(message: Message): void;
+    set(flags: Partial<Flags>): Promise<void>;
+    /** Hides the history from this user, permanently. */
+    delete(): Promise<void>;
+
+    readonly draft: Live<string>;
+    setDraft(text: string): Promise<void>;
+    /** The address of the contact who is typing, or nicknames in a group. */
+    readonly typing: Live<readonly string[]>;
+    /** Call it for each keystroke. It limits the rate itself. */
+    setTyping(isTyping: boolean): void;
+}
+
+export interface TimelineState {
+    /** The oldest first. A message remains the same object until it changes. */
+    messages: readonly Message[];
+    /** True until the first page has arrived. */
+    isLoading: boolean;
+    hasOlder: boolean;
+    hasNewer: boolean;
+    /** Why the history cannot be read. */
+    error?: Reason;
+}
+
+export interface Timeline extends Live<TimelineState> {
+    older(): Promise<void>;
+    newer(): Promise<void>;
+    close(): void;
+}
+
+export interface Message {
+    /** Unique in its conversation, and the same before and after sending. */
+    key: string;
+    conversation: string;
+    /** The sender's address. An anonymous group hides it. */
+    sender?: string;
+    /** The sender's nickname in a group. */
+    nickname?: string;
+    isOwn: boolean;
+    /** Milliseconds since 1970. */
+    time: number;
+    text: string;
+    /** `url` is an HTTP(S) URL that the sender has chosen. Until the upload ends, there is `progress` instead, from 0 to 1. */
+    file?: { name: string; url?: string; progress?: number };
+    /** `key` is missing if the original is not loaded. `text` is then the sender's quotation, if any. */
+    replyTo?: { id: string; key?: string; text: string };
+    /** `senders` has addresses, or nicknames in a group. */
+    reactions: readonly { emoji: string; senders: readonly string[]; isOwn: boolean }[];
+    elements: readonly XmlElement[];
+    isEdited: boolean;
+    retracted?: { by: 'sender' | 'moderator'; reason?: string };
+    /** Content that the library cannot show. */
+    unsupported?: 'encrypted' | 'call';
+    /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
+    state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';
+    /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
+    error?: Reason;
+    /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). */
+    ids: { id?: string; origin?: string; stanza?: string };
+}
+
+export interface Contact {
+    address: string;
+    name?: string;
+    presence: 'online' | 'away' | 'busy' | 'offline';
+    /** Whether the user's contact request is unanswered. */
+    isPending: boolean;
+}
+
+export interface Profile {
+    name?: string;
+    /** PNG, JPEG, GIF or WebP, of at most about 100 KB. */
+    picture?: Blob;
+}
+
+export interface People {
+    readonly contacts: Live<readonly Contact[]>;
+    /** The addresses of those who have asked to become a contact. */
+    readonly requests: Live<readonly string[]>;
+    readonly blocked: Live<readonly string[]>;
+    /** Sends or accepts a contact request, or renames a contact. */
+    add(address: string, name?: string): Promise<void>;
+    /** Removes a contact, or declines a request. */
+    remove(address: string): Promise<void>;
+    block(address: string): Promise<void>;
+    unblock(address: string): Promise<void>;
+    /** Reports a message to the administrators, and blocks its sender. */
+    report(message: Message, reason: 'spam' | 'abuse'): Promise<void>;
+    /** Searches the contacts and the host's user search by name. */
+    find(words: string): Promise<{ address: string; name?: string }[]>;
+    /** The profile of a person, or the picture of a group. It is cached for five minutes. */
+    profile(address: string): Promise<Profile>;
+    setProfile(changes: Profile): Promise<void>;
+    setPresence(presence: 'online' | 'away' | 'busy'): void;
+    /** Creates a link for one new account. */
+    invitationLink(): Promise<string>;
+}
+
+export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';
+
+export interface Member {
+    address?: string;
+    nickname?: string;
+    role: Role;
+    /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
+    isPresent: boolean;
+}
+
+export interface Groups {
+    readonly invitations: Live<readonly { group: string; from: string; reason?: string }[]>;
+    /** Creates a private group, invites the members, and returns its address. */
+    create(options: { name: string; members?: readonly string[] }): Promise<string>;
+    /** Joins on all of the user's devices. This also accepts an invitation. */
+    join(group: string, options?: { nickname?: string; password?: string }): Promise<void>;
+    /** Leaves on all of the user's devices. This also declines an invitation. */
+    leave(group: string): Promise<void>;
+    invite(group: string, address: string): Promise<void>;
+    setProfile(group: string, changes: Profile): Promise<void>;
+    /** One entry for each person. */
+    members(group: string): Promise<Member[]>;
+    /** `none` removes a person from a private group. */
+    setRole(group: string, address: string, role: Role): Promise<void>;
+    /** Decides whether somebody who is present may write. */
+    setVoice(group: string, nickname: string, hasVoice: boolean): Promise<void>;
+    /** Retracts somebody else's message, as a moderator. */
+    moderate(message: Message, reason?: string): Promise<void>;
+}
+
+export interface Push {
+    /** The `applicationServerKey` for `pushManager.subscribe`. */
+    key(): Promise<string>;
+    /** Takes `subscription.toJSON()`. Call it after each `createChat`. */
+    enable(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
+    disable(): Promise<void>;
+}
+
+export interface Item {
+    id: string;
+    payload?: XmlElement;
+}
+
+/** `service` defaults to the host's pubsub service. */
+export interface Pubsub {
+    /** Returns the item's id. A missing node is created. */
+    publish(node: string, payload: XmlElement, options?: { id?: string; service?: string }): Promise<string>;
+    /** The node's newest 100 items, the oldest first. They are read again after a reconnection. */
+    subscribe(node: string, options?: { service?: string }): Promise<Live<readonly Item[]> & { close(): Promise<void> }>;
+}
+
+export interface XmlElement {
+    name: string;
+    attrs?: Record<string, string | undefined>;
+    children?: readonly (XmlElement | string)[];
+}
+
+export interface Store {
+    get(key: string): Promise<Uint8Array | undefined>;
+    /** Replaces a value atomically, and resolves once that is durable. `undefined` stands for a missing key. */
+    update(key: string, change: (value: Uint8Array | undefined) => Uint8Array | undefined): Promise<void>;
+    /**
+     * Only for a store that several clients use at once. Reserves the lowest number from 1 that no other client has, and
+     * reports the keys that the others change.
+     */
+    share?(account: string, onChange: (key: string) => void): Promise<{ tab: number; close(): void }>;
+}

@@ -1,0 +1,6 @@
+// The library's entry point. api.d.ts describes it.
+
+export { createChat } from './src/chat.js';
+export { ChatError } from './src/errors.js';
+export { indexedDbStore } from './src/stores/indexed-db.js';
+export { memoryStore } from './src/stores/memory.js';

@@ -1,0 +1,108 @@
+// Builds a client from its parts.
+
+import { Conversation } from './conversation.js';
+import { ignoreRefusal, invalid } from './errors.js';
+import { GroupActions } from './groups/actions.js';
+import { Groups } from './groups/groups.js';
+import { List } from './list/list.js';
+import { derive } from './live.js';
+import { Feed } from './messages/feed.js';
+import { fold } from './messages/fold.js';
+import { Markers } from './messages/markers.js';
+import { OWN } from './messages/record.js';
+import { search } from './messages/search.js';
+import { Outbox } from './outbox/outbox.js';
+import { peopleActions } from './people/actions.js';
+import { Contacts } from './people/contacts.js';
+import { Profiles } from './people/profiles.js';
+import { bare, normalise } from './protocol/address.js';
+import { fromPlain, toPlain } from './protocol/xml.js';
+import { Pubsub } from './pubsub.js';
+import { pushActions } from './push.js';
+import { Session } from './session.js';
+
+/** @import * as api from '../api.js' */
+
+/**
+ * @typedef {object} Parts Each uses only those before it.
+ * @property {Session} session
+ * @property {Contacts} contacts
+ * @property {Profiles} profiles
+ * @property {Groups} groups
+ * @property {Feed} feed
+ * @property {Markers} markers
+ * @property {Outbox} outbox
+ */
+
+/** @type {typeof api.createChat} */
+export function createChat(options) {
+    const session = new Session(checked(options));
+    const groups = new Groups(session);
+    const feed = new Feed(session, groups);
+    const base = { session, groups, feed, contacts: new Contacts(session), profiles: new Profiles(session) };
+    const parts = { ...base, markers: new Markers(base), outbox: new Outbox(base) };
+    const push = pushActions(session);
+    /** @type {Map<string, Conversation>} */
+    const conversations = new Map();
+
+    return {
+        address: session.account,
+        status: session.status,
+        conversations: new List(parts).summaries,
+        unsent: derive(parts.outbox.entries, (entries) =>
+            entries.map(({ to, failure }) => ({ conversation: to, ...(failure ?? { state: /** @type {const} */ ('queued') }) })),
+        ),
+        conversation(given) {
+            const address = normalise(given);
+            const conversation = conversations.get(address) ?? new Conversation(parts, address);
+            conversations.set(address, conversation);
+            return conversation;
+        },
+        onMessage: (listener) =>
+            feed.arrived.on(({ record }) => {
+                if (record.kind === 'message' && !record.target && record.author !== OWN) listener(fold([record])[0]);
+            }),
+        search: async (words, { conversation } = {}) => search(parts, words, conversation && normalise(conversation)),
+        people: peopleActions(parts),
+        groups: new GroupActions(parts),
+        push,
+        pubsub: new Pubsub(session),
+        async request(type, payload, to) {
+            const result = await session.request(type, fromPlain(payload), to && normalise(to));
+            return result && toPlain(result);
+        },
+        reconnect: () => session.reconnect(),
+        close: () => session.stop({ state: 'closed' }),
+        logout: () => logOut(session, push),
+    };
+}
+
+/** @param {api.Options} options */
+function checked(options) {
+    const { protocol, hostname } = new URL(options.url);
+    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+    if (protocol !== 'wss:' && !(protocol === 'ws:' && isLoopback)) throw invalid('The URL must start with wss://.');
+    if (!options.WebSocket && !globalThis.WebSocket) throw invalid('Pass the option WebSocket, for example from the package ws.');
+    const address = bare(normalise(options.address));
+    if (!address.includes('@')) throw invalid('The address must have the form user@domain.');
+    return { ...options, address };
+}
+
+/** @param {Session} session @param {api.Push} push */
+async function logOut(session, push) {
+    /** @param {Promise<unknown>} work */
+    const succeeds = (work) =>
+        work.then(
+            () => true,
+            () => false,
+        );
+    await session.opened;
+    const isReachable = ['connecting', 'online'].includes(session.status.get().state);
+    const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));
+    // An app may leave the page as soon as the state changes, so that comes last.
+    await session.disconnect();
+    const isRevoked = await succeeds(session.revokeTokens());
+    await session.storage.clear();
+    await session.stop({ state: 'logged-out' });
+    return isSilenced && isRevoked;
+}

@@ -1,0 +1,145 @@
+// What a user can do in one chat or group.
+
+import { invalid } from './errors.js';
+import { changeRequest } from './list/inbox.js';
+import { derive } from './live.js';
+import { Timeline } from './messages/timeline.js';
+import { Typing } from './messages/typing.js';
+import { serial } from './tasks.js';
+
+/** @import * as api from '../api.js' */
+
+const QUOTATION_CHARACTERS = 100;
+
+/** @param {string} text */
+const quote = (text) => [...text.replace(/\s+/g, ' ')].slice(0, QUOTATION_CHARACTERS).join('');
+
+/** @implements {api.Conversation} */
+export class Conversation {
+    #parts;
+    #typing;
+    /** Calls enter the outbox in their order, although a file takes longer to store. */
+    #inTurn = serial();
+
+    /** @param {import('./chat.js').Parts} parts @param {string} address */
+    constructor(parts, address) {
+        this.address = address;
+        this.#parts = parts;
+        this.#typing = new Typing(parts, address);
+        this.typing = this.#typing.names;
+        this.draft = derive(
+            parts.session.storage.drafts,
+            (all) => all.find((draft) => draft.conversation === address)?.text ?? '',
+        );
+    }
+
+    /** @param {{around?: api.Message}} options */
+    timeline({ around } = {}) {
+        return new Timeline(this.#parts, this.address, around?.ids.stanza);
+    }
+
+    /** @param {api.Content} content */
+    async send({ text, file, replyTo, elements }) {
+        if (text !== undefined && typeof text !== 'string') throw invalid('The text must be a string.');
+        if (!text && !file && !elements?.length) throw invalid('A message needs a text, a file or elements.');
+        const reply = replyTo && {
+            id: this.#reference(replyTo),
+            to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
+            text: quote(replyTo.text),
+        };
+        return this.#queue({ text, reply, elements }, file);
+    }
+
+    /** @param {api.Message} message @param {string} text */
+    async edit(message, text) {
+        const { key, ids, file, elements } = this.#own(message);
+        if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url)) {
+            throw invalid('This message cannot be edited.');
+        }
+        if (!text && !file) throw invalid('A message needs a text.');
+        // XEP-0308 §4: an edit replaces the whole content.
+        const reply = message.replyTo && { id: message.replyTo.id, text: quote(message.replyTo.text) };
+        await this.#queue({ changes: key, replaces: ids.id, text, url: file?.url, reply, elements });
+    }
+
+    /** @param {api.Message} message @param {readonly string[]} emojis */
+    async react(message, emojis) {
+        await this.#queue({ changes: message.key, reactions: { id: this.#reference(message), emojis: [...new Set(emojis)] } });
+    }
+
+    /** @param {api.Message} message */
+    async retract(message) {
+        const { key, ids } = this.#own(message);
+        const isUnsent = this.#parts.outbox.entries.get().some(({ id }) => id === ids.origin) && !ids.stanza;
+        if (isUnsent && message.state !== 'unconfirmed' && (await this.discard(message))) return;
+        const reference = this.#reference(message);
+        await this.#queue({ changes: key, retracts: reference === ids.origin ? (ids.id ?? reference) : reference });
+    }
+
+    /** @param {api.Message} message */
+    async retry({ key, state, ids, text, file, elements }) {
+        if (state === 'failed' && ids.stanza) {
+            // A remote server has refused it after it was stored here, so this is a new message.
+            await this.#parts.outbox.discard(this.address, key);
+            await this.#queue({ text, url: file?.url, elements });
+        } else {
+            await this.#parts.outbox.retry(this.address, key);
+        }
+    }
+
+    /** @param {api.Message} message */
+    discard(message) {
+        return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
+    }
+
+    /** @param {api.Message} message */
+    markRead(message) {
+        this.#parts.markers.markRead(message);
+    }
+
+    /** @param {Partial<api.Flags>} flags */
+    async set(flags) {
+        await this.#parts.session.request('set', changeRequest(this.address, { ...flags, deleted: undefined }));
+    }
+
+    async delete() {
+        await this.#parts.session.request('set', changeRequest(this.address, { deleted: true }));
+        await this.#parts.outbox.remove((entry) => entry.to === this.address && Boolean(entry.failure));
+    }
+
+    /** @param {string} text */
+    async setDraft(text) {
+        this.#parts.session.assertRunning();
+        await this.#parts.session.storage.drafts.update((drafts) => {
+            const others = drafts.filter((draft) => draft.conversation !== this.address);
+            return text ? [...others, { conversation: this.address, text }] : others;
+        });
+    }
+
+    /** @param {boolean} isTyping */
+    setTyping(isTyping) {
+        this.#typing.announce(isTyping);
+    }
+
+    /** @param {import('./outbox/outbox.js').Payload} payload @param {File} [file] */
+    #queue(payload, file) {
+        return this.#inTurn(() => this.#parts.outbox.add(this.address, payload, file));
+    }
+
+    /** @param {api.Message} message */
+    #own(message) {
+        if (!message.isOwn || message.conversation !== this.address)
+            throw invalid("This is not one of the user's messages here.");
+        return message;
+    }
+
+    /** XEP-0461 §4.1 @param {api.Message} message */
+    #reference({ conversation, ids }) {
+        const { groups, outbox } = this.#parts;
+        const isGroup =
+            groups.find(this.address) || outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
+        const id = isGroup ? ids.stanza : (ids.origin ?? ids.id);
+        if (!id || conversation !== this.address) throw invalid('The message has no id in this conversation yet.');
+        return id;
+    }
+}

@@ -1,0 +1,67 @@
+// The one kind of error that the library throws.
+
+/** @import { Element } from '../vendor/xmpp.js' */
+
+export class ChatError extends Error {
+    /** @param {string} code */
+    constructor(code, message = code, isTemporary = false) {
+        super(message);
+        this.name = 'ChatError';
+        this.code = code;
+        this.isTemporary = isTemporary;
+    }
+}
+
+const TEXT_CHARACTERS = 1000;
+/** These say nothing about the request itself, whichever type the server gives them. */
+const OUTAGES = ['resource-constraint', 'internal-server-error', 'remote-server-timeout', 'temporary-auth-failure'];
+
+/** Reads a stanza error, a stream error or a SASL failure. @param {Element | undefined} element */
+export function errorOf(element) {
+    const code =
+        element
+            ?.getChildElements()
+            .find((child) => !child.is('text'))
+            ?.getName() ?? 'undefined-condition';
+    const text = element?.getChildText('text')?.slice(0, TEXT_CHARACTERS);
+    return new ChatError(code, text || code, element?.attrs.type === 'wait' || OUTAGES.includes(code));
+}
+
+/** @param {unknown} error @returns {import('../api.js').Reason} */
+export function reasonOf(error) {
+    return error instanceof ChatError
+        ? { code: error.code, message: error.message }
+        : { code: 'unexpected', message: `${error}` };
+}
+
+/** @param {unknown} error */
+export const isPermanent = (error) => error instanceof ChatError && !error.isTemporary;
+
+/**
+ * For the `catch` of a request that the server may refuse or lack.
+ * @param {unknown} error
+ * @returns {undefined}
+ */
+export function ignoreRefusal(error) {
+    if (!isPermanent(error)) throw error;
+}
+
+/** For the `catch` of background work, in which only a failed request is expected. @param {unknown} error */
+export function logUnexpected(error) {
+    if (!(error instanceof ChatError)) console.error(error);
+}
+
+/**
+ * For the `catch` of a request to one of the user's groups, whose server will probably return.
+ * @param {unknown} error
+ * @returns {never}
+ */
+export function expectReturn(error) {
+    if (error instanceof ChatError && error.code === 'remote-server-not-found') error.isTemporary = true;
+    throw error;
+}
+
+export const offline = (message = 'The server cannot be reached.') => new ChatError('offline', message, true);
+
+/** @param {string} message */
+export const invalid = (message) => new ChatError('invalid', message);

@@ -1,0 +1,193 @@
+// What a user can do with groups: `chat.groups`.
+
+import { xml } from '../../vendor/xmpp.js';
+import { ChatError, errorOf, ignoreRefusal, invalid, logUnexpected } from '../errors.js';
+import { derive } from '../live.js';
+import { bare, normalise } from '../protocol/address.js';
+import { describe } from '../protocol/discovery.js';
+import { publishPrivate } from '../protocol/items.js';
+import * as ns from '../protocol/ns.js';
+import { form } from '../protocol/xml.js';
+
+/** @import * as api from '../../api.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+/** @import { Group } from './group.js' */
+
+const PRIVATE_GROUP = { persistentroom: '1', membersonly: '1', publicroom: '0', whois: 'anyone' };
+const ROLES = /** @type {const} */ (['owner', 'admin', 'member']);
+
+/** @param {Record<string, string>} settings */
+function configuration(settings) {
+    const fields = Object.entries(settings).map(([name, value]) => [`muc#roomconfig_${name}`, value]);
+    return xml('query', { xmlns: ns.MUC_OWNER }, form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }));
+}
+
+/** @param {Record<string, string>} item */
+const adminQuery = (item) => xml('query', { xmlns: ns.MUC_ADMIN }, xml('item', item));
+
+/** @implements {api.Groups} */
+export class GroupActions {
+    #session;
+    #groups;
+    #profiles;
+
+    /** @param {import('../chat.js').Parts} parts */
+    constructor({ session, groups, profiles }) {
+        this.#session = session;
+        this.#groups = groups;
+        this.#profiles = profiles;
+        this.invitations = derive(session.storage.invitations, (all) =>
+            all.map(({ group, from, reason }) => ({ group, from, reason })),
+        );
+    }
+
+    /** @param {{name: string, members?: readonly string[]}} options */
+    async create({ name, members = [] }) {
+        const invitees = members.map(normalise);
+        const connection = await this.#session.connected();
+        const service = this.#session.services?.rooms;
+        if (!service) throw new ChatError('unsupported', 'The server has no groups.');
+
+        const group = this.#groups.get(`${crypto.randomUUID().slice(-12)}@${service}`);
+        await group.join(connection);
+        await connection.request('set', configuration({ ...PRIVATE_GROUP, roomname: name }), group.address);
+        await group.describe(connection);
+        await this.#bookmark(connection, group, true);
+        // The group exists now, even if somebody refuses invitations.
+        await Promise.all(invitees.map((address) => this.invite(group.address, address).catch(ignoreRefusal)));
+        return group.address;
+    }
+
+    /** @param {string} address @param {{nickname?: string, password?: string}} options */
+    async join(address, { nickname, password } = {}) {
+        const connection = await this.#session.connected();
+        const info = await describe(connection, normalise(address));
+        if (!info.features.includes(ns.MUC)) throw invalid(`${address} is not a group.`);
+
+        const group = this.#groups.get(info.address);
+        group.info = info;
+        password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
+        await group.join(connection, { nickname, password });
+        await this.#bookmark(connection, group, true, password);
+    }
+
+    /** @param {string} address */
+    async leave(address) {
+        const connection = await this.#session.connected();
+        const invitation = this.#session.storage.invitations.get().find(({ group }) => group === address);
+        await this.#groups.removeInvitation(address);
+        const to = normalise(address);
+        if (invitation) {
+            connection.send(xml('message', { to }, xml('x', { xmlns: ns.MUC_USER }, xml('decline', { to: invitation.from }))));
+        }
+
+        // An invitation can name any address, so it does not prove that this is a group.
+        const group = this.#groups.find(to);
+        if (!group || !to.includes('@')) return;
+        if (group.isSubscribed) await connection.request('set', xml('unsubscribe', { xmlns: ns.MUCSUB }), to);
+        group.isSubscribed = group.isListed = false;
+        const unregister = () => connection.request('set', xml('query', { xmlns: ns.REGISTER }, xml('remove')), to);
+        if (group.isLocal) await unregister().catch(ignoreRefusal);
+        // A remote server that is down must not keep the user in its group.
+        else if (group.info?.features.includes(ns.MUC)) unregister().catch(logUnexpected);
+        // This comes last, because it makes the other devices read the list again.
+        await this.#bookmark(connection, group, false);
+    }
+
+    /** @param {string} address @param {string} invitee */
+    async invite(address, invitee) {
+        const { connection, group } = await this.#enter(address);
+        const id = crypto.randomUUID();
+        const invitation = xml('x', { xmlns: ns.MUC_USER }, xml('invite', { to: normalise(invitee) }));
+        /** @type {ChatError | undefined} */
+        let refusal;
+        connection.send(xml('message', { to: group.address, id }, invitation));
+        const stop = connection.received.on((stanza) => {
+            if (stanza.attrs.id === id && stanza.attrs.type === 'error') refusal = errorOf(stanza.getChild('error'));
+        });
+        // Success has no answer, but a refusal arrives before the answer to a later request.
+        await describe(connection, group.address).finally(stop);
+        if (refusal) throw refusal;
+    }
+
+    /** @param {string} address @param {api.Profile} changes */
+    async setProfile(address, { name, picture }) {
+        const { connection, group } = await this.#enter(address);
+        if (name !== undefined) await connection.request('set', configuration({ roomname: name }), group.address);
+        if (picture) await this.#profiles.change(group.address, { picture });
+        await group.describe(connection);
+    }
+
+    /** @param {string} address */
+    async members(address) {
+        const { connection, group } = await this.#enter(address);
+        const lists = await Promise.all(
+            ROLES.map((affiliation) =>
+                connection.request('get', adminQuery({ affiliation }), group.address).catch(ignoreRefusal),
+            ),
+        );
+        /** @type {Map<string, api.Member>} */
+        const members = new Map();
+        for (const [index, role] of ROLES.entries()) {
+            for (const {
+                attrs: { jid = '', nick },
+            } of lists[index]?.getChildren('item') ?? []) {
+                members.set(bare(jid), { address: bare(jid), nickname: nick, role, isPresent: false });
+            }
+        }
+        for (const [nickname, occupant] of group.occupants) {
+            const role = ROLES.find((one) => one === occupant.affiliation) ?? 'none';
+            members.set(occupant.address ?? `/${nickname}`, { address: occupant.address, nickname, role, isPresent: true });
+        }
+        return [...members.values()];
+    }
+
+    /** @param {string} address @param {string} member @param {api.Role} role */
+    async setRole(address, member, role) {
+        await this.#change(address, adminQuery({ jid: normalise(member), affiliation: role === 'banned' ? 'outcast' : role }));
+    }
+
+    /** @param {string} address @param {string} nick @param {boolean} hasVoice */
+    setVoice(address, nick, hasVoice) {
+        return this.#change(address, adminQuery({ nick, role: hasVoice ? 'participant' : 'visitor' }));
+    }
+
+    /**
+     * XEP-0425
+     * @param {api.Message} message
+     * @param {string} [reason]
+     */
+    moderate({ conversation, ids }, reason) {
+        const action = [xml('retract', { xmlns: ns.RETRACT }), reason && xml('reason', {}, reason)];
+        return this.#change(conversation, xml('moderate', { xmlns: ns.MODERATE, id: ids.stanza }, action));
+    }
+
+    /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
+    async #change(address, request) {
+        const { connection, group } = await this.#enter(address);
+        await connection.request('set', request, group.address);
+    }
+
+    /** @param {string} address */
+    async #enter(address) {
+        const connection = await this.#session.connected();
+        const group = this.#groups.find(normalise(address));
+        if (!group) throw invalid(`${address} is not one of the user's groups.`);
+        await group.ready(connection);
+        return { connection, group };
+    }
+
+    /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
+    async #bookmark(connection, group, autojoin, password) {
+        const secret = password ?? group.bookmark?.getChildText('password');
+        const bookmark = xml(
+            'conference',
+            { xmlns: ns.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
+            group.nickname && xml('nick', {}, group.nickname),
+            secret && xml('password', {}, secret),
+            group.bookmark?.getChild('extensions'),
+        );
+        await publishPrivate(connection, ns.BOOKMARKS, xml('item', { id: group.address }, bookmark));
+        this.#groups.setBookmark(group.address, bookmark);
+    }
+}

@@ -1,0 +1,232 @@
+// One group (XEP-0045): keeps this session in it, and knows who is behind its messages.
+
+import { xml } from '../../vendor/xmpp.js';
+import { errorOf, expectReturn, ignoreRefusal, isPermanent } from '../errors.js';
+import { OWN, ROOM } from '../messages/record.js';
+import { bare, domainOf, resourceOf, userOf } from '../protocol/address.js';
+import { describe } from '../protocol/discovery.js';
+import * as ns from '../protocol/ns.js';
+import { isTrue } from '../protocol/xml.js';
+import { Job } from '../tasks.js';
+
+/** @import { Element } from '../../vendor/xmpp.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+
+const SELF_PING_MS = 60_000;
+const NICKNAME_ATTEMPTS = 5;
+const STATUS = { self: '110', renamed: '303', shutdown: '332', technical: '333' };
+
+/** @param {Element} presence */
+const statusCodes = (presence) =>
+    presence
+        .getChild('x', ns.MUC_USER)
+        ?.getChildren('status')
+        .map(({ attrs }) => attrs.code) ?? [];
+
+export class Group {
+    /** The `<conference/>` of XEP-0402. @type {Element | undefined} */
+    bookmark;
+    /** A subscriber (MUC/Sub) sends and receives without joining. */
+    isSubscribed = false;
+    /** Whether the conversation list has it as a group that the user has not left. */
+    isListed = false;
+    /** Whether it has refused or removed the user. */
+    isShutOut = false;
+    /** The user's own. @type {string | undefined} */
+    nickname;
+    /** By nickname. @type {Map<string, {address?: string, affiliation?: string}>} */
+    occupants = new Map();
+    /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
+    info;
+
+    #session;
+    #groups;
+    #stay;
+    /** Addresses by occupant id (XEP-0421). @type {Map<string, string>} */
+    #addresses = new Map();
+    /** @type {{connection: Connection, done: Promise<void>} | undefined} */
+    #entering;
+    /** The connection that has joined. @type {Connection | undefined} */
+    #joined;
+
+    /** @param {import('../session.js').Session} session @param {import('./groups.js').Groups} groups @param {string} address */
+    constructor(session, groups, address) {
+        this.address = address;
+        this.#session = session;
+        this.#groups = groups;
+        this.#stay = new Job(session, (connection) => this.#stayIn(connection));
+    }
+
+    get isLocal() {
+        return domainOf(this.address) === this.#session.services?.rooms;
+    }
+
+    get hasArchive() {
+        return this.info?.features.includes(ns.MAM) ?? true;
+    }
+
+    get showsAddresses() {
+        return this.info?.features.includes('muc_nonanonymous');
+    }
+
+    /** Whether the user's sessions should be in it. */
+    get wantsJoin() {
+        if (this.bookmark) return isTrue(this.bookmark.attrs.autojoin);
+        return this.isListed && !this.isSubscribed && !this.#groups.isInvited(this.address);
+    }
+
+    /** Joins or leaves, after a change of the bookmark, the subscription or the list. */
+    update() {
+        const isJoined = Boolean(this.#joined && !this.#joined.error);
+        if (this.wantsJoin && !isJoined) {
+            this.#stay.schedule();
+        } else if (!this.wantsJoin && isJoined) {
+            this.#joined?.send(xml('presence', { to: `${this.address}/${this.nickname}`, type: 'unavailable' }));
+            this.#forgetSession();
+        }
+    }
+
+    rejoin() {
+        this.#forgetSession();
+        this.update();
+    }
+
+    /** Resolves when the session can read and write, as far as the user takes part. @param {Connection} connection */
+    async ready(connection) {
+        const needsJoin = this.wantsJoin && this.#joined !== connection;
+        if (this.info && !needsJoin) return;
+        if (this.#entering?.connection !== connection) this.#entering = { connection, done: this.#enter(connection) };
+        const entering = this.#entering;
+        await entering.done.finally(() => {
+            if (this.#entering === entering) this.#entering = undefined;
+        });
+    }
+
+    /** @param {Connection} connection */
+    async describe(connection) {
+        this.info = await describe(connection, this.address);
+        this.#groups.changed.emit();
+    }
+
+    /**
+     * Joins, which creates the group if it does not exist.
+     * @param {Connection} connection
+     * @param {{nickname?: string, password?: string}} [options]
+     */
+    async join(connection, { nickname, password } = {}) {
+        const wanted = nickname || this.bookmark?.getChildText('nick') || this.nickname || userOf(connection.account);
+        const secret = password ?? this.bookmark?.getChildText('password');
+        this.occupants.clear();
+        for (let attempt = 1; ; attempt++) {
+            const history = this.hasArchive && xml('history', { maxstanzas: 0 });
+            const request = xml('x', { xmlns: ns.MUC }, history, secret && xml('password', {}, secret));
+            connection.send(xml('presence', { to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ''}` }, request));
+            const answer = await connection.next(
+                (stanza) =>
+                    stanza.is('presence') &&
+                    bare(stanza.attrs.from ?? '') === this.address &&
+                    (stanza.attrs.type === 'error' || (!stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))),
+            );
+            if (!answer.attrs.type) break;
+            const error = errorOf(answer.getChild('error'));
+            if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
+        }
+        this.#joined = connection;
+        this.#setShutOut(false);
+        this.#groups.entered.emit(this.address);
+        if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
+    }
+
+    /** @param {Element} presence */
+    receivePresence(presence) {
+        const { from = '', type } = presence.attrs;
+        const nickname = resourceOf(from);
+        if (!nickname || (type && type !== 'unavailable')) return;
+        const codes = statusCodes(presence);
+        const isOwn = codes.includes(STATUS.self);
+        const { jid, affiliation } = presence.getChild('x', ns.MUC_USER)?.getChild('item')?.attrs ?? {};
+        const address = isOwn ? this.#session.account : jid && bare(jid);
+        const occupantId = this.#occupantId(presence);
+        if (occupantId && address) this.#addresses.set(occupantId, address);
+
+        if (!type) {
+            this.occupants.set(nickname, { address, affiliation });
+            if (isOwn) this.nickname = nickname;
+            return;
+        }
+        this.occupants.delete(nickname);
+        if (!isOwn || codes.includes(STATUS.renamed) || this.#joined !== this.#session.connection) return;
+        this.#forgetSession();
+        if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical)) this.#stay.schedule(1000);
+        else this.#setShutOut(true);
+    }
+
+    /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
+    authorOf(stanza, isArchived) {
+        const nickname = resourceOf(stanza.attrs.from ?? '');
+        if (!nickname) return { author: ROOM };
+
+        // An occupant could put an address into a live message. The archive appends its own.
+        const archived = isArchived ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid : undefined;
+        const occupantId = this.#occupantId(stanza);
+        if (occupantId && archived && !this.#addresses.has(occupantId)) this.#addresses.set(occupantId, bare(archived));
+        const isCurrent = !isArchived && !stanza.getChild('delay', ns.DELAY);
+        const byNickname = isCurrent ? this.occupants.get(nickname)?.address : archived && bare(archived);
+        const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
+
+        // A subscriber does not learn its occupant id, but its nickname is reserved.
+        const isOwn = sender
+            ? sender === this.#session.account
+            : nickname === this.nickname && (this.isSubscribed || !occupantId);
+        const identity = occupantId ?? sender;
+        if (isOwn) return { author: OWN, sender: this.#session.account, nickname, isUnverified: !identity };
+        return { author: JSON.stringify(identity ?? [nickname]), sender, nickname, isUnverified: !identity };
+    }
+
+    /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
+    #occupantId(stanza) {
+        const isTrusted = this.info?.features.includes(ns.OCCUPANT_ID) ?? this.isLocal;
+        return isTrusted ? stanza.getChild('occupant-id', ns.OCCUPANT_ID)?.attrs.id : undefined;
+    }
+
+    #forgetSession() {
+        this.#joined = undefined;
+        this.occupants.clear();
+    }
+
+    /** @param {boolean} isShutOut */
+    #setShutOut(isShutOut) {
+        this.isShutOut = isShutOut;
+        this.#groups.changed.emit();
+    }
+
+    /** @param {Connection} connection */
+    async #enter(connection) {
+        try {
+            // This fails for a group that no longer exists, which the join would create.
+            await this.describe(connection).catch(expectReturn);
+            if (!this.wantsJoin) return;
+            await this.join(connection).catch(expectReturn);
+            // The user may have left meanwhile.
+            if (!this.wantsJoin) this.update();
+        } catch (error) {
+            if (isPermanent(error)) this.#setShutOut(true);
+            throw error;
+        }
+    }
+
+    /** @param {Connection} connection */
+    async #stayIn(connection) {
+        if (this.#joined === connection && !this.isLocal) {
+            // XEP-0410: a remote server forgets its occupants without notice when it crashes.
+            await connection
+                .request('get', xml('ping', { xmlns: ns.PING }), `${this.address}/${this.nickname}`)
+                .catch((error) => {
+                    ignoreRefusal(error);
+                    if (!['service-unavailable', 'feature-not-implemented'].includes(error.code)) this.#forgetSession();
+                });
+            this.#stay.schedule(SELF_PING_MS);
+        }
+        await this.ready(connection);
+    }
+}

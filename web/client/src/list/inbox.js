@@ -1,0 +1,69 @@
+// The server's conversation list (XEP-0430), and Eider's flags in it.
+
+import { xml } from '../../vendor/xmpp.js';
+import { ignoreRefusal } from '../errors.js';
+import { collect, readRow } from '../messages/archive.js';
+import { fold } from '../messages/fold.js';
+import * as ns from '../protocol/ns.js';
+import { isTrue } from '../protocol/xml.js';
+
+/** @import { Flags, Summary } from '../../api.js' */
+/** @import { Element } from '../../vendor/xmpp.js' */
+
+/** The flags that a `<conversation/>` names. @param {Element | undefined} state */
+export function readFlags(state) {
+    const attrs = state?.attrs ?? {};
+    /** @type {Partial<Flags>} */
+    const flags = {};
+    for (const name of /** @type {const} */ (['pinned', 'muted', 'archived'])) {
+        if (attrs[name]) flags[name] = isTrue(attrs[name]);
+    }
+    if (attrs.read) flags.markedUnread = !isTrue(attrs.read);
+    return flags;
+}
+
+/** @param {string} jid @param {Partial<Flags> & {deleted?: true}} flags */
+export function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) {
+    const read = markedUnread === undefined ? undefined : !markedUnread;
+    return xml('conversation', { xmlns: ns.CONVERSATIONS, jid, pinned, muted, archived, read, deleted });
+}
+
+/** Also has the conversations that the list lacks. @param {import('../protocol/connection.js').Connection} connection */
+export async function readMuted(connection) {
+    const list = await connection.request('get', xml('mute', { xmlns: ns.EIDER_PUSH })).catch(ignoreRefusal);
+    return list?.getChildren('chat').map(({ attrs }) => attrs.jid ?? '') ?? [];
+}
+
+/**
+ * @param {import('../protocol/connection.js').Connection} connection
+ * @param {import('../groups/groups.js').Groups} groups
+ */
+export async function readInbox(connection, groups) {
+    /** @type {Map<string, Partial<Summary>>} */
+    const entries = new Map();
+    for (let after = ''; ;) {
+        const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, '500'), after && xml('after', {}, after));
+        const { results, fin } = await collect(connection, 'get', connection.account, () =>
+            xml('inbox', { xmlns: ns.INBOX }, paging),
+        );
+        for (const result of results) {
+            const entry = result.getChild('entry', ns.INBOX);
+            const state = entry?.getChild('conversation', ns.CONVERSATIONS);
+            after = entry?.attrs.jid ?? '';
+            // The list also has the groups of the server's other hosts.
+            const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
+            if (message?.attrs.type === 'groupchat') groups.get(after);
+            const { record } = readRow(result, groups);
+            entries.set(after, {
+                ...readFlags(state),
+                name: state?.attrs.name,
+                left: isTrue(state?.attrs.left),
+                unread: Number(entry?.attrs.unread) || 0,
+                latest: record && fold([record])[0],
+            });
+        }
+        if (results.length === 0 || entries.size >= Number(fin?.attrs.total)) {
+            return { entries, isComplete: fin?.attrs.complete !== 'false' };
+        }
+    }
+}

@@ -1,0 +1,81 @@
+// Summarises the conversations that the server's list lacks: remote and open groups, and chats without an archive.
+
+import { Signal } from '../live.js';
+import { Archive, recordsOf } from '../messages/archive.js';
+import { fold } from '../messages/fold.js';
+import { Job } from '../tasks.js';
+
+/** @import { Message } from '../../api.js' */
+/** @import { MessageRecord } from '../messages/record.js' */
+
+export const UNREAD_MAX = 100;
+
+export class Unlisted {
+    /** @type {Signal<void>} */
+    changed = new Signal();
+    /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
+    #recent = new Map();
+    /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
+    #loaded = new Set();
+    #parts;
+
+    /** @param {import('../chat.js').Parts} parts */
+    constructor(parts) {
+        this.#parts = parts;
+        parts.session.online.on(() => this.#loaded.clear());
+        parts.groups.entered.on((address) => this.#loaded.delete(address) && this.load(address));
+    }
+
+    addresses() {
+        return [...this.#recent].flatMap(([address, { messages }]) => {
+            const group = this.#parts.groups.find(address);
+            return messages.length && (!group || group.wantsJoin || group.isSubscribed) ? address : [];
+        });
+    }
+
+    /** @param {MessageRecord} record */
+    add(record) {
+        this.#set(record.conversation, [...this.#records(record.conversation), record]);
+    }
+
+    /** @param {string} address */
+    forget(address) {
+        this.#recent.delete(address);
+    }
+
+    /** @param {string} address A group. */
+    load(address) {
+        if (this.#loaded.has(address)) return;
+        this.#loaded.add(address);
+        const { session, groups } = this.#parts;
+        new Job(session, async (connection) => {
+            const group = groups.get(address);
+            await group.ready(connection);
+            if (!group.hasArchive) return;
+            const covered = new Set(this.#records(address));
+            const { rows } = await new Archive(connection, groups, address).page({ before: '', max: UNREAD_MAX });
+            this.#set(address, [...recordsOf(rows), ...this.#records(address).filter((record) => !covered.has(record))]);
+        }).schedule();
+    }
+
+    /** @param {string} address */
+    summary(address) {
+        const messages = this.#recent.get(address)?.messages ?? [];
+        const lastRead = messages.map((message) => message.isOwn || this.#parts.markers.isAt(message)).lastIndexOf(true);
+        /** @param {Message} message */
+        const isVisible = (message) => !message.retracted;
+        return { latest: messages.filter(isVisible).at(-1), unread: messages.slice(lastRead + 1).filter(isVisible).length };
+    }
+
+    /** @param {string} address */
+    #records(address) {
+        return this.#recent.get(address)?.records ?? [];
+    }
+
+    /** @param {string} address @param {MessageRecord[]} all */
+    #set(address, all) {
+        const records = all.slice(-UNREAD_MAX);
+        this.#recent.set(address, { records, messages: fold(records, { hasOlder: true }) });
+        this.changed.emit();
+    }
+}

@@ -1,0 +1,130 @@
+// Queries the archives of the account and of groups (XEP-0313).
+
+import { xml } from '../../vendor/xmpp.js';
+import { expectReturn, ignoreRefusal } from '../errors.js';
+import * as ns from '../protocol/ns.js';
+import { form, isTrue } from '../protocol/xml.js';
+import { readRecord } from './record.js';
+
+/** @import { Element } from '../../vendor/xmpp.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+/** @import { MessageRecord, Reader } from './record.js' */
+
+/**
+ * @typedef {{id: string, record?: MessageRecord}} Row A row without a record is still a position in the archive.
+ * @typedef {{before?: string, after?: string, max?: number, words?: string}} Query An empty `before` selects the last page.
+ */
+
+export const PAGE_ROWS = 50;
+
+/**
+ * Sends a request whose results arrive as messages before its answer. Only its addressee can supply them.
+ * @param {Connection} connection
+ * @param {'get' | 'set'} type
+ * @param {string} to
+ * @param {(id: string) => Element} payload
+ */
+export async function collect(connection, type, to, payload) {
+    const id = crypto.randomUUID();
+    /** @type {Element[]} */
+    const results = [];
+    const stop = connection.received.on((stanza) => {
+        const { from = connection.account } = stanza.attrs;
+        if (from === to && stanza.getChild('result', ns.MAM)?.attrs.queryid === id) results.push(stanza);
+    });
+    const fin = await connection.request(type, payload(id), to, id).finally(stop);
+    return { results, fin };
+}
+
+/** @param {Element} stanza @param {Reader} reader @returns {Row} */
+export function readRow(stanza, reader) {
+    const result = stanza.getChild('result', ns.MAM);
+    const forwarded = result?.getChild('forwarded');
+    const message = forwarded?.getChild('message');
+    const id = result?.attrs.id ?? '';
+    return { id, record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }) };
+}
+
+export class Archive {
+    #connection;
+    #groups;
+    #address;
+    #group;
+
+    /**
+     * @param {Connection} connection
+     * @param {import('../groups/groups.js').Groups} groups
+     * @param {string} [address] A conversation. Without it, the archive has all one-to-one chats.
+     */
+    constructor(connection, groups, address) {
+        this.#connection = connection;
+        this.#groups = groups;
+        this.#address = address;
+        this.#group = address ? groups.find(address) : undefined;
+    }
+
+    /** @param {Query} query */
+    async page({ before, after, max = PAGE_ROWS, words }) {
+        const group = this.#group;
+        const filter = form({
+            'FORM_TYPE': ns.MAM,
+            'with': group ? undefined : this.#address,
+            '{urn:xmpp:fulltext:0}fulltext': words,
+        });
+        const paging = xml(
+            'set',
+            { xmlns: ns.RSM },
+            xml('max', {}, String(max)),
+            before !== undefined && xml('before', {}, before),
+            after && xml('after', {}, after),
+        );
+        const { results, fin } = await collect(this.#connection, 'set', group?.address ?? this.#connection.account, (queryid) =>
+            xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
+        ).catch(expectReturn);
+
+        const rows = results
+            .map((result) => readRow(result, this.#groups))
+            .map(({ id, record }) => {
+                // A remote group must not put messages into other conversations.
+                const belongs = record?.isGroup === Boolean(group) && (!this.#address || record.conversation === this.#address);
+                return { id, record: belongs ? record : undefined };
+            });
+        return { rows, isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 };
+    }
+
+    /**
+     * Reads backwards from the end, up to and including a wanted row. Unlike a query for the rows after an id, this notices if
+     * that row has been deleted or hidden.
+     * @param {(row: Row) => boolean} isWanted
+     * @returns {Promise<{rows: Row[], isFound: boolean, isComplete: boolean}>}
+     */
+    async backTo(isWanted, rowsMax = Infinity) {
+        /** @type {Row[]} */
+        let rows = [];
+        for (let max = 4; ; max = Math.min(max * 5, 250)) {
+            const page = await this.page({ before: rows[0]?.id ?? '', max });
+            const position = page.rows.map(isWanted).lastIndexOf(true);
+            rows = [...page.rows.slice(Math.max(position, 0)), ...rows];
+            if (position >= 0 || page.isComplete || rows.length >= rowsMax) {
+                return { rows, isFound: position >= 0, isComplete: page.isComplete };
+            }
+        }
+    }
+
+    /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
+    async isKept(isContact) {
+        if (this.#group) return this.#group.hasArchive;
+        const preferences = await this.#connection.request('get', xml('prefs', { xmlns: ns.MAM })).catch(ignoreRefusal);
+        /** @param {string} list */
+        const isIn = (list) =>
+            preferences
+                ?.getChild(list)
+                ?.getChildren('jid')
+                .some((jid) => jid.text() === this.#address);
+        const rule = preferences?.attrs.default;
+        return !isIn('never') && (isIn('always') || rule === 'always' || (rule === 'roster' && isContact));
+    }
+}
+
+/** @param {Row[]} rows */
+export const recordsOf = (rows) => rows.flatMap((row) => row.record ?? []);

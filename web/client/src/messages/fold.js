@@ -1,0 +1,224 @@
+// The pure function that turns a conversation's records into its messages. It decides who may change a message.
+
+import { OWN, ROOM } from './record.js';
+
+/** @import { Message } from '../../api.js' */
+/** @import { MessageRecord } from './record.js' */
+
+/**
+ * A message while its changes are collected.
+ * @typedef {object} Item
+ * @property {MessageRecord} record
+ * @property {number} position
+ * @property {import('./record.js').Content} [content]
+ * @property {Map<string, {name: string, emojis: string[]}>} [reactions] By author.
+ * @property {boolean} [isEdited]
+ * @property {Message['retracted']} [retracted]
+ * @property {Message['state']} state
+ * @property {Message['error']} [error]
+ */
+
+/**
+ * Copies of a stanza share this key. A plain `id` need not be unique.
+ * @param {Pick<MessageRecord, 'author' | 'ids' | 'time'>} record
+ */
+export function keyOf({ author, ids, time }) {
+    if (ids.origin) return `${author} ${ids.origin}`;
+    return ids.stanza ? `archive ${ids.stanza}` : `${author} ${ids.id} ${time}`;
+}
+
+/**
+ * @param {readonly MessageRecord[]} records Archived, live and unsent ones, in that order.
+ * @param {{hasOlder?: boolean}} [options] If there are older records, an edit without an original belongs to one of those.
+ * @returns {Message[]}
+ */
+export function fold(records, { hasOlder = false } = {}) {
+    const unique = withoutCopies(records);
+    const index = new Index();
+    for (const record of unique) {
+        if (record.kind === 'message') addMessage(index, record, hasOlder);
+        if (record.kind === 'tombstone') addTombstone(index, record);
+    }
+
+    // After a failover, an archive can have a reaction or marker before its message.
+    let readUpTo = -1;
+    for (const record of unique) {
+        if (record.kind === 'retraction') retract(index, record);
+        if (record.kind === 'reactions') react(index, record);
+        if (record.isGroup || record.author === OWN || !('target' in record)) continue;
+
+        const own = index.sentBy(OWN, record.target);
+        if (!own || own.record.unsent) continue;
+        if (record.kind === 'read') readUpTo = Math.max(readUpTo, own.position);
+        if (record.kind === 'delivered') own.state = 'delivered';
+        if (record.kind === 'error' && own.state === 'sent') {
+            own.error = record.error;
+            if (own.record.ids.id === record.target) own.state = 'failed';
+        }
+    }
+    return index.items.map((item) => toMessage(item, index, item.position <= readUpTo));
+}
+
+/** @param {readonly MessageRecord[]} records */
+function withoutCopies(records) {
+    const keys = new Set();
+    const stanzaIds = new Set();
+    return records.filter((record) => {
+        // An error can quote the origin-id of the message that it refuses.
+        if (record.kind === 'error') return true;
+        const { stanza } = record.ids;
+        const key = keyOf(record);
+        const isCopy = keys.has(key) || stanzaIds.has(stanza);
+        keys.add(key);
+        if (stanza) stanzaIds.add(stanza);
+        return !isCopy;
+    });
+}
+
+/** Finds a message by the ids of any of its versions. */
+class Index {
+    /** @type {Item[]} */
+    items = [];
+    /** The retractions whose tombstones have been seen. @type {Set<string>} */
+    retractions = new Set();
+    /** @type {Map<string, Item>} */
+    #byStanzaId = new Map();
+    /** By author, and then by id. @type {Map<string, Map<string, Item>>} */
+    #byAuthor = new Map();
+
+    /** @param {MessageRecord} record @param {Partial<Item>} parts */
+    add(record, parts) {
+        /** @type {Item} */
+        const item = { record, position: this.items.length, state: 'sent', ...record.unsent, ...parts };
+        this.items.push(item);
+        this.addVersion(item, record);
+        return item;
+    }
+
+    /** @param {Item} item @param {Pick<MessageRecord, 'author' | 'ids'>} record */
+    addVersion(item, { author, ids }) {
+        const byId = this.#byAuthor.get(author) ?? new Map();
+        this.#byAuthor.set(author, byId);
+        if (ids.id) byId.set(ids.id, item);
+        if (ids.origin) byId.set(ids.origin, item);
+        if (ids.stanza) this.#byStanzaId.set(ids.stanza, item);
+    }
+
+    /** @param {string} author @param {string | undefined} id */
+    sentBy(author, id) {
+        return id ? this.#byAuthor.get(author)?.get(id) : undefined;
+    }
+
+    /**
+     * XEP-0444 §4.2. The user's own ids come first, because a contact can copy them.
+     * @param {MessageRecord} record
+     * @param {string} id
+     */
+    referredToBy(record, id) {
+        return record.isGroup ? this.#byStanzaId.get(id) : (this.sentBy(OWN, id) ?? this.sentBy('peer', id));
+    }
+}
+
+/**
+ * A failed change is not applied. Its error is shown at its message.
+ * @param {Item} item
+ * @param {MessageRecord} change
+ */
+function noteFailure(item, change) {
+    item.error ??= change.unsent?.error;
+    return Boolean(change.unsent?.error);
+}
+
+/** @param {Index} index @param {MessageRecord & {kind: 'message'}} record @param {boolean} hasOlder */
+function addMessage(index, record, hasOlder) {
+    const { author, content, target } = record;
+    if (!target || record.isUnverified) return void index.add(record, { content });
+
+    const original = index.sentBy(author, target);
+    if (original && !noteFailure(original, record)) {
+        original.content = { ...content, reply: content.reply ?? original.content?.reply };
+        original.isEdited = true;
+        index.addVersion(original, record);
+    } else if (!original && !hasOlder) {
+        index.addVersion(index.add(record, { content, isEdited: true }), { author, ids: { id: target } });
+    }
+}
+
+/**
+ * Each version of a retracted message has a tombstone.
+ * @param {Index} index
+ * @param {MessageRecord & {kind: 'tombstone'}} record
+ */
+function addTombstone(index, record) {
+    const retraction = `${record.author} ${record.retraction}`;
+    if (record.retraction && index.retractions.has(retraction)) return;
+    index.retractions.add(retraction);
+    index.add(record, { retracted: record.retracted });
+}
+
+/**
+ * XEP-0424 §5, XEP-0425 §5
+ * @param {Index} index
+ * @param {MessageRecord & {kind: 'retraction'}} record
+ */
+function retract(index, record) {
+    const item = record.isGroup ? index.referredToBy(record, record.target) : index.sentBy(record.author, record.target);
+    if (!item || record.isUnverified || noteFailure(item, record)) return;
+    if (record.author === ROOM) item.retracted ??= { by: 'moderator', reason: record.reason };
+    else if (record.author === item.record.author) item.retracted ??= { by: 'sender' };
+}
+
+/** @param {Index} index @param {MessageRecord & {kind: 'reactions'}} record */
+function react(index, record) {
+    const item = index.referredToBy(record, record.target);
+    if (!item || noteFailure(item, record)) return;
+    item.reactions ??= new Map();
+    item.reactions.set(record.author, { name: record.nickname ?? record.sender ?? '', emojis: record.emojis });
+}
+
+/** @param {Item} item */
+function summariseReactions({ reactions }) {
+    if (!reactions) return [];
+    /** @type {Map<string, {emoji: string, senders: string[], isOwn: boolean}>} */
+    const summaries = new Map();
+    for (const [author, { name, emojis }] of reactions) {
+        for (const emoji of emojis) {
+            const summary = summaries.get(emoji) ?? { emoji, senders: [], isOwn: false };
+            summary.senders.push(name);
+            summary.isOwn ||= author === OWN;
+            summaries.set(emoji, summary);
+        }
+    }
+    return [...summaries.values()];
+}
+
+/** @param {Item} item */
+const visibleContent = (item) => (item.retracted ? undefined : item.content);
+
+/** @param {Item} item @param {Index} index @param {boolean} isRead @returns {Message} */
+function toMessage(item, index, isRead) {
+    const { record, retracted, state, error } = item;
+    const { conversation, sender, nickname, time, ids } = record;
+    const { text = '', elements = [], file, unsupported, reply } = visibleContent(item) ?? {};
+    const original = reply && index.referredToBy(record, reply.id);
+    const isOwn = record.author === OWN;
+    return {
+        key: keyOf(record),
+        conversation,
+        sender,
+        nickname,
+        isOwn,
+        time,
+        text,
+        file,
+        elements,
+        unsupported,
+        retracted,
+        error,
+        ids,
+        replyTo: original ? { ...reply, key: keyOf(original.record), text: visibleContent(original)?.text ?? '' } : reply,
+        reactions: retracted ? [] : summariseReactions(item),
+        isEdited: Boolean(item.isEdited) && !retracted,
+        state: isOwn && isRead && state !== 'failed' ? 'read' : state,
+    };
+}

@@ -1,0 +1,182 @@
+// Reads a message stanza into a record: plain data, from which `fold` computes the timeline.
+
+import { bare, resourceOf } from '../protocol/address.js';
+import * as ns from '../protocol/ns.js';
+import { toPlain } from '../protocol/xml.js';
+import { errorOf, reasonOf } from '../errors.js';
+
+/** @import { Message, Reason } from '../../api.js' */
+/** @import { Element } from '../../vendor/xmpp.js' */
+
+/**
+ * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'unsupported'> & {reply?: {id: string, text: string}}} Content
+ *
+ * @typedef {{kind: 'message', content: Content, target?: string}
+ *     | {kind: 'tombstone', retracted: Message['retracted'], retraction?: string}
+ *     | {kind: 'retraction', target: string, reason?: string}
+ *     | {kind: 'reactions', target: string, emojis: string[]}
+ *     | {kind: 'delivered' | 'read', target: string}
+ *     | {kind: 'error', target: string, error: Reason}
+ *     | {kind: 'other'}} Payload A message with a target is an edit.
+ *
+ * @typedef {object} Author
+ * @property {string} author The same for all stanzas of one person in a conversation.
+ * @property {boolean} [isUnverified] Only a nickname is known, which somebody else may have had before.
+ * @property {string} [sender]
+ * @property {string} [nickname]
+ *
+ * @typedef {object} Envelope
+ * @property {string} conversation
+ * @property {boolean} isGroup
+ * @property {Message['ids']} ids
+ * @property {number} time
+ * @property {Pick<Message, 'state' | 'error'>} [unsent] Set while it is in the outbox.
+ *
+ * @typedef {Envelope & Author & Payload} MessageRecord
+ *
+ * @typedef {object} Reader
+ * @property {string} account
+ * @property {(address: string) => {authorOf(stanza: Element, isArchived: boolean): Author} | undefined} find Finds a group.
+ */
+
+export const OWN = 'own';
+/** The author of what a group itself announces. */
+export const ROOM = 'room';
+const STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
+
+/**
+ * The message in a stanza. A wrapped one can name any sender, so only the account may wrap a carbon (XEP-0280 §11), and only a
+ * group its own messages.
+ * @param {Element} stanza
+ * @param {string} account
+ */
+export function unwrap(stanza, account) {
+    const { from = account } = stanza.attrs;
+    const carbon = stanza.getChild('sent', ns.CARBONS) ?? stanza.getChild('received', ns.CARBONS);
+    if (carbon) return from === account ? carbon.getChild('forwarded')?.getChild('message') : undefined;
+
+    const items = stanza.getChild('event', ns.EVENT)?.getChild('items');
+    if (items?.attrs.node === ns.MUCSUB_MESSAGES) {
+        const message = items.getChild('item')?.getChild('message');
+        return message?.attrs.type === 'groupchat' && bare(message.attrs.from ?? '') === from ? message : undefined;
+    }
+    return stanza.is('message') && !stanza.getChild('result', ns.MAM) ? stanza : undefined;
+}
+
+/**
+ * @param {Element} stanza
+ * @param {Reader} reader
+ * @param {{id?: string, delay?: Element}} [archived] What the archive says about it.
+ * @returns {MessageRecord | undefined}
+ */
+export function readRecord(stanza, reader, archived) {
+    const { account } = reader;
+    const { from = account, to = account, type, id } = stanza.attrs;
+    const isOwn = bare(from) === account;
+    const peer = isOwn ? to : from;
+    const group = reader.find(bare(peer));
+    const isGroup = type === 'groupchat';
+    // Neither a stranger's "group" nor a group's notices, such as invitations, belong to a timeline.
+    if (isGroup ? !group : group && !resourceOf(peer)) return undefined;
+
+    const conversation = group && !isGroup ? peer : bare(peer);
+    const archive = isGroup ? conversation : account;
+    const stanzaId = stanza.getChildren('stanza-id', ns.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+    const delay = archived?.delay ?? stanza.getChild('delay', ns.DELAY);
+    const person = isOwn ? { author: OWN, sender: account } : { author: 'peer', sender: conversation, isUnverified: !!group };
+    return {
+        conversation,
+        isGroup,
+        ids: { id, origin: stanza.getChild('origin-id', ns.STANZA_ID)?.attrs.id, stanza: archived?.id ?? stanzaId },
+        time: Date.parse(delay?.attrs.stamp ?? '') || Date.now(),
+        ...(group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person),
+        ...readPayload(stanza),
+    };
+}
+
+/** @param {Element} stanza @returns {Payload} */
+export function readPayload(stanza) {
+    const { type, id = '' } = stanza.attrs;
+    if (type === 'error') return { kind: 'error', target: id, error: reasonOf(errorOf(stanza.getChild('error'))) };
+
+    // The body of an invitation is only for apps that cannot read it.
+    if (stanza.getChild('x', ns.MUC_USER)?.getChild('invite')) return { kind: 'other' };
+
+    const tombstone = stanza.getChild('retracted', ns.RETRACT);
+    if (tombstone) {
+        const isModerated = type === 'groupchat' && tombstone.getChild('moderated', ns.MODERATE);
+        const reason = tombstone.getChildText('reason') ?? undefined;
+        const retraction = tombstone.attrs.id;
+        return { kind: 'tombstone', retraction, retracted: isModerated ? { by: 'moderator', reason } : { by: 'sender' } };
+    }
+
+    const retract = stanza.getChild('retract', ns.RETRACT);
+    if (retract)
+        return { kind: 'retraction', target: retract.attrs.id ?? '', reason: retract.getChildText('reason') ?? undefined };
+
+    const reactions = stanza.getChild('reactions', ns.REACTIONS);
+    if (reactions) {
+        const emojis = new Set(
+            reactions
+                .getChildren('reaction')
+                .map((reaction) => reaction.text())
+                .filter(Boolean),
+        );
+        return { kind: 'reactions', target: reactions.attrs.id ?? '', emojis: [...emojis] };
+    }
+
+    const content = readContent(stanza);
+    if (content) return { kind: 'message', content, target: stanza.getChild('replace', ns.CORRECT)?.attrs.id };
+
+    const read = stanza.getChild('displayed', ns.MARKERS)?.attrs.id;
+    if (read) return { kind: 'read', target: read };
+    const delivered = stanza.getChild('received', ns.RECEIPTS)?.attrs.id;
+    return delivered ? { kind: 'delivered', target: delivered } : { kind: 'other' };
+}
+
+/** @param {Element} stanza @returns {Content | undefined} */
+function readContent(stanza) {
+    const body = stanza.getChildText('body') ?? '';
+    if (stanza.getChild('encrypted')?.getChild('payload') || (body && stanza.getChild('encryption', ns.ENCRYPTION))) {
+        return { text: '', elements: [], unsupported: 'encrypted' };
+    }
+    if (stanza.getChild('propose', ns.CALLS)) return { text: '', elements: [], unsupported: 'call' };
+
+    const elements = stanza
+        .getChildElements()
+        .filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? ns.CLIENT))
+        .map(toPlain);
+    const url = stanza.getChild('x', ns.OOB)?.getChildText('url') ?? '';
+    const file = /^https?:\/\//i.test(url) ? { name: fileName(url), url } : undefined;
+    if (!body && !file && !(elements.length && stanza.getChild('store', ns.HINTS))) return undefined;
+
+    const { text, reply } = splitReply(stanza, body);
+    return { text: file && text.endsWith(url) ? text.slice(0, -url.length).trimEnd() : text, file, reply, elements };
+}
+
+/**
+ * XEP-0461 §3.1. The offsets count code points.
+ * @param {Element} stanza
+ * @param {string} body
+ */
+function splitReply(stanza, body) {
+    const id = stanza.getChild('reply', ns.REPLY)?.attrs.id;
+    if (!id) return { text: body };
+    const range = stanza
+        .getChildren('fallback', ns.FALLBACK)
+        .find(({ attrs }) => attrs.for === ns.REPLY)
+        ?.getChild('body')?.attrs;
+    const characters = [...body];
+    const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join('');
+    return { text: characters.join(''), reply: { id, text: quotation.replace(/^> ?/gm, '').trim() } };
+}
+
+/** @param {string} url */
+function fileName(url) {
+    const name = url.split(/[?#]/)[0].split('/').pop() ?? '';
+    try {
+        return decodeURIComponent(name);
+    } catch {
+        return name;
+    }
+}

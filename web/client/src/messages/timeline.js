@@ -1,0 +1,183 @@
+// A window onto a conversation: a stretch of its archive without gaps, then what has arrived live, then the outbox.
+
+import { ignoreRefusal, reasonOf } from '../errors.js';
+import { reuse, Value } from '../live.js';
+import { Job, serial } from '../tasks.js';
+import { Archive, recordsOf } from './archive.js';
+import { fold } from './fold.js';
+
+/** @import * as api from '../../api.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+/** @import { Row } from './archive.js' */
+/** @import { MessageRecord } from './record.js' */
+
+/** Live messages are compared with the archive after this time, because a full queue on the server drops carbons. */
+export const VERIFY_MS = 10_000;
+/** After a longer absence, the window starts again at the end. */
+const CATCH_UP_ROWS_MAX = 500;
+/** Rows can be markers and reactions, so paging continues until it has this many messages. */
+const STEP_MESSAGES = 20;
+const STEP_PAGES_MAX = 20;
+
+/** @implements {api.Timeline} */
+export class Timeline {
+    #state = new Value(/** @type {api.TimelineState} */ ({ messages: [], isLoading: true, hasOlder: false, hasNewer: false }));
+    get = this.#state.get;
+    subscribe = this.#state.subscribe;
+
+    #parts;
+    #address;
+    #around;
+    /** @type {Row[]} */
+    #rows = [];
+    /** @type {MessageRecord[]} */
+    #live = [];
+    /** @type {Omit<api.TimelineState, 'messages'>} */
+    #window = { isLoading: true, hasOlder: false, hasNewer: false };
+    #inTurn = serial();
+    #sync;
+    #subscriptions;
+
+    /** @param {import('../chat.js').Parts} parts @param {string} address @param {string} [around] A stanza-id. */
+    constructor(parts, address, around) {
+        const { session, feed, groups, outbox } = parts;
+        this.#parts = parts;
+        this.#address = address;
+        this.#around = around;
+        this.#sync = new Job(session, (connection) => this.#inTurn(() => this.#synchronise(connection)));
+        // Most changes of the outbox do not affect this timeline, and a long one takes time to fold.
+        const unsent = new Value(outbox.records(address));
+        this.#subscriptions = [
+            session.online.on(() => this.#sync.schedule()),
+            groups.entered.on((group) => group === address && this.#sync.schedule()),
+            feed.arrived.on((arrival) => arrival.record.conversation === address && this.#receive(arrival)),
+            feed.deleted.on((deleted) => deleted === address && this.#inTurn(async () => this.#restart())),
+            session.storage.refusals.subscribe(() => this.#publish()),
+            outbox.changed.on(() => unsent.set(outbox.records(address))),
+            unsent.subscribe(() => this.#publish()),
+        ];
+        this.#publish();
+        this.#sync.schedule();
+    }
+
+    older = () => this.#page('hasOlder');
+    newer = () => this.#page('hasNewer');
+    close = () => this.#subscriptions.splice(0).forEach((unsubscribe) => unsubscribe());
+
+    /** @param {import('./feed.js').Arrival & {isArchived: boolean}} arrival */
+    #receive({ record, stanza, isDelayed, isArchived }) {
+        if (record.kind === 'other') return;
+        if (isArchived) {
+            if (!isDelayed) this.#live.push(record);
+            // Only the archive has the position of the user's own message, and the address behind a nickname for a subscriber.
+            const lacksSender = record.nickname && !record.sender && this.#parts.groups.find(this.#address)?.showsAddresses;
+            this.#sync.schedule(isDelayed || !stanza || lacksSender ? 0 : VERIFY_MS);
+        }
+        this.#publish();
+    }
+
+    #restart() {
+        this.#rows = [];
+        this.#live = [];
+        this.#around = undefined;
+        this.#window = { isLoading: true, hasOlder: false, hasNewer: false };
+        this.#publish();
+        this.#sync.schedule();
+    }
+
+    /** @param {Connection} connection */
+    async #archive(connection) {
+        await this.#parts.groups.find(this.#address)?.ready(connection).catch(ignoreRefusal);
+        return new Archive(connection, this.#parts.groups, this.#address);
+    }
+
+    /** @param {Connection} connection */
+    async #synchronise(connection) {
+        if (this.#subscriptions.length === 0) return;
+        try {
+            const archive = await this.#archive(connection);
+            if (this.#around) await this.#openAround(archive, this.#around);
+            if (!this.#window.hasNewer) await this.#catchUp(archive);
+            this.#window.error = undefined;
+        } catch (error) {
+            ignoreRefusal(error);
+            this.#window.error = reasonOf(error);
+        }
+        this.#window.isLoading = false;
+        this.#publish();
+    }
+
+    /** @param {Archive} archive @param {string} id */
+    async #openAround(archive, id) {
+        const { rows, isComplete } = await archive.page({ before: id });
+        this.#rows = rows;
+        Object.assign(this.#window, { hasOlder: !isComplete, hasNewer: true });
+        await this.#extend(archive, 'hasNewer');
+        this.#around = undefined;
+    }
+
+    /** @param {Archive} archive */
+    async #catchUp(archive) {
+        const covered = this.#live.length;
+        const last = this.#rows.at(-1)?.id;
+        if (last) {
+            const { rows, isFound, isComplete } = await archive.backTo((row) => row.id === last, CATCH_UP_ROWS_MAX);
+            this.#rows = isFound ? [...this.#rows, ...rows.slice(1)] : rows;
+            if (!isFound) this.#window.hasOlder = !isComplete;
+        } else {
+            await this.#extend(archive, 'hasOlder');
+        }
+        this.#live.splice(0, covered);
+    }
+
+    /** @param {'hasOlder' | 'hasNewer'} side */
+    async #page(side) {
+        if (!this.#window[side]) return;
+        const archive = await this.#archive(await this.#parts.session.connected());
+        await this.#inTurn(async () => {
+            if (this.#window[side]) await this.#extend(archive, side).finally(() => this.#publish());
+        });
+    }
+
+    /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
+    async #extend(archive, side) {
+        const isOlder = side === 'hasOlder';
+        for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
+            const query = isOlder ? { before: this.#rows[0]?.id ?? '' } : { after: this.#rows.at(-1)?.id };
+            const { rows, isComplete } = await archive.page(query);
+            this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
+            this.#window[side] = !isComplete;
+            if (isComplete) return;
+            messages += recordsOf(rows).filter((record) => record.kind === 'message').length;
+        }
+    }
+
+    #publish() {
+        const { feed, outbox } = this.#parts;
+        const archived = recordsOf(this.#rows);
+        const unarchived = feed.unarchived(this.#address);
+        const unsent = outbox.records(this.#address);
+        // A window that does not reach the end takes only the changes of its own messages.
+        const records = this.#window.hasNewer
+            ? [...archived, ...[...this.#live, ...unarchived, ...unsent].filter((record) => 'target' in record && record.target)]
+            : [...mergeByTime([...archived, ...this.#live], unarchived), ...unsent];
+        const { hasOlder, hasNewer, isLoading } = this.#window;
+        const messages = fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
+        this.#state.set({ ...this.#window, messages: reuse(this.get().messages, messages, (message) => message.key) });
+    }
+}
+
+/**
+ * Keeps the order within each list.
+ * @param {MessageRecord[]} archived
+ * @param {MessageRecord[]} others
+ */
+function mergeByTime(archived, others) {
+    const merged = [];
+    let next = 0;
+    for (const record of archived) {
+        while (next < others.length && others[next].time < record.time) merged.push(others[next++]);
+        merged.push(record);
+    }
+    return [...merged, ...others.slice(next)];
+}

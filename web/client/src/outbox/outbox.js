@@ -1,0 +1,177 @@
+// The stored queue of messages and changes, which all tabs share. sender.js works it off.
+
+import { Signal } from '../live.js';
+import { keyOf } from '../messages/fold.js';
+import { OWN, readPayload } from '../messages/record.js';
+import { compose } from './compose.js';
+import { Sender } from './sender.js';
+
+/** @import { Reason, XmlElement } from '../../api.js' */
+/** @import { MessageRecord } from '../messages/record.js' */
+
+/**
+ * @typedef {object} Payload
+ * @property {string} [text]
+ * @property {string} [url] The uploaded file.
+ * @property {{id: string, to?: string, text: string}} [reply]
+ * @property {readonly XmlElement[]} [elements]
+ * @property {string} [replaces]
+ * @property {string} [retracts]
+ * @property {{id: string, emojis: string[]}} [reactions]
+ * @property {string} [changes] The key of the message that this edits, retracts or reacts to.
+ *
+ * @typedef {object} Attempt It is stored before the stanza is written to the socket.
+ * @property {string} id
+ * @property {number} time
+ * @property {string} [anchor] A row that the conversation's archive had before the first attempt.
+ *
+ * @typedef {object} Progress
+ * @property {string} id The origin-id.
+ * @property {string} to
+ * @property {boolean} isGroup False can also mean that the groups were not loaded yet.
+ * @property {number} time
+ * @property {number} tab The tab that has queued it, or made the last attempt.
+ * @property {{name: string, type: string}} [file] Its bytes are stored separately.
+ * @property {Attempt} [attempt]
+ * @property {{state: 'failed' | 'unconfirmed', error: Reason}} [failure]
+ *
+ * @typedef {Payload & Progress} Entry Later versions of the library must still read these.
+ */
+
+/** The key of the message at which an entry is shown. @param {Entry} entry */
+const shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: OWN, ids: { origin: id }, time });
+
+export class Outbox {
+    /** @type {Signal<void>} */
+    changed = new Signal();
+    /** The progress of uploads, by entry. @type {Map<string, number>} */
+    uploads = new Map();
+    #parts;
+    #storage;
+    /** @type {Map<string, Sender>} */
+    #senders = new Map();
+
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'contacts'>} parts */
+    constructor(parts) {
+        this.#parts = parts;
+        this.#storage = parts.session.storage;
+        this.entries = this.#storage.outbox;
+        this.entries.subscribe(() => {
+            this.changed.emit();
+            this.#wakeSenders();
+        });
+        parts.session.online.on(() => this.#wakeSenders());
+    }
+
+    /** @param {string} to @param {Payload} payload @param {File} [file] */
+    async add(to, payload, file) {
+        const { session, groups } = this.#parts;
+        await session.opened;
+        session.assertRunning();
+        /** @type {Entry} */
+        const entry = {
+            ...payload,
+            id: crypto.randomUUID(),
+            to,
+            isGroup: Boolean(groups.find(to)),
+            time: Date.now(),
+            tab: this.#storage.tab,
+            file: file && { name: file.name, type: file.type },
+        };
+        // This throws if the app's elements are invalid.
+        compose(entry, entry.isGroup);
+
+        if (file) await this.#storage.setFile(entry.id, new Uint8Array(await file.arrayBuffer()));
+        await this.entries.update((entries) => [...entries, entry]);
+        return shownAt(entry);
+    }
+
+    /**
+     * Changes an entry, unless it was removed, has failed, or another tab has attempted it since it was read.
+     * @param {Entry} entry
+     * @param {Partial<Entry>} changes
+     */
+    async change(entry, changes) {
+        let isChanged = false;
+        await this.entries.update((entries) =>
+            entries.map((stored) => {
+                if (stored.id !== entry.id || stored.failure || stored.attempt?.id !== entry.attempt?.id) return stored;
+                isChanged = true;
+                return { ...stored, ...changes };
+            }),
+        );
+        return isChanged;
+    }
+
+    /** @param {(entry: Entry) => boolean} matches */
+    async remove(matches) {
+        /** @type {Entry[]} */
+        let removed = [];
+        await this.entries.update((entries) => {
+            removed = entries.filter(matches);
+            return entries.filter((entry) => !removed.includes(entry));
+        });
+        for (const { id, file } of removed) {
+            if (file) await this.#storage.setFile(id, undefined);
+        }
+        return removed.length > 0;
+    }
+
+    /**
+     * Moves a message's failed entries to the end of the queue.
+     * @param {string} to
+     * @param {string} key
+     */
+    async retry(to, key) {
+        await this.entries.update((entries) => {
+            const failed = entries.filter((entry) => entry.failure && entry.to === to && shownAt(entry) === key);
+            const again = failed.map((entry) => ({ ...entry, failure: undefined, attempt: undefined, tab: this.#storage.tab }));
+            return [...entries.filter((entry) => !failed.includes(entry)), ...again];
+        });
+    }
+
+    /**
+     * Removes a message's entries, unless one is on its way.
+     * @param {string} to
+     * @param {string} key
+     */
+    discard(to, key) {
+        let isTooLate = false;
+        return this.remove((entry) => {
+            if (entry.to !== to || shownAt(entry) !== key) return false;
+            isTooLate ||= Boolean(entry.attempt) && !entry.failure;
+            return !isTooLate;
+        });
+    }
+
+    /** @param {string} address @returns {MessageRecord[]} */
+    records(address) {
+        const entries = this.entries.get().filter((entry) => entry.to === address);
+        return entries.map((entry) => ({ ...this.recordOf(entry), unsent: entry.failure ?? { state: 'queued' } }));
+    }
+
+    /** @param {Entry} entry @returns {MessageRecord} */
+    recordOf(entry) {
+        const { id, to, time, file, url } = entry;
+        const group = this.#parts.groups.find(to);
+        const isGroup = entry.isGroup || Boolean(group);
+        let payload = readPayload(compose(entry, isGroup));
+        if (file && !url) {
+            const content = payload.kind === 'message' ? payload.content : { text: '', elements: [] };
+            payload = {
+                kind: 'message',
+                content: { ...content, file: { name: file.name, progress: this.uploads.get(id) ?? 0 } },
+            };
+        }
+        const author = { author: OWN, sender: this.#parts.session.account, nickname: group?.nickname };
+        return { conversation: to, isGroup, ids: { id, origin: id }, time, ...author, ...payload };
+    }
+
+    #wakeSenders() {
+        for (const address of new Set(this.entries.get().map((entry) => entry.to))) {
+            const sender = this.#senders.get(address) ?? new Sender(this.#parts, this, address);
+            this.#senders.set(address, sender);
+            sender.wake();
+        }
+    }
+}

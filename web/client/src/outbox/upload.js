@@ -1,0 +1,103 @@
+// Uploads the file of an entry (XEP-0363), and stores its URL in the entry.
+
+import { xml } from '../../vendor/xmpp.js';
+import { ChatError } from '../errors.js';
+import * as ns from '../protocol/ns.js';
+
+/** @typedef {{url: string, headers: string[][], body: Blob, signal: AbortSignal, onProgress(bytes: number): void}} Transfer */
+
+/** XEP-0363 §5 allows no others. */
+const HEADERS = ['authorization', 'cookie', 'expires'];
+const STALL_MS = 60_000;
+const CHUNK_BYTES = 65_536;
+
+/**
+ * @param {import('../session.js').Session} session
+ * @param {import('../protocol/connection.js').Connection} connection
+ * @param {import('./outbox.js').Outbox} outbox
+ * @param {import('./outbox.js').Entry} entry
+ */
+export async function upload(session, connection, outbox, entry) {
+    const bytes = /** @type {BlobPart | undefined} */ (await session.storage.file(entry.id));
+    if (!bytes) throw new ChatError('upload-failed', 'The file is no longer in the store.');
+    if (!session.services?.uploads) throw new ChatError('unsupported', 'The server does not accept files.');
+    const body = new Blob([bytes], { type: entry.file?.type || 'application/octet-stream' });
+    const request = xml('request', {
+        'xmlns': ns.UPLOAD,
+        'filename': entry.file?.name,
+        'size': body.size,
+        'content-type': body.type,
+    });
+    const slot = await connection.request('get', request, session.services.uploads).catch((error) => {
+        // An exhausted quota is temporary too, but must not hold up the conversation for a day.
+        throw error.isTemporary && !connection.error ? new ChatError('upload-failed', error.message, true) : error;
+    });
+    const put = slot?.getChild('put');
+    const headers = (put?.getChildren('header') ?? []).map((header) => [header.attrs.name?.toLowerCase() ?? '', header.text()]);
+    const url = put?.attrs.url ?? '';
+
+    const controller = new AbortController();
+    const abort = () => controller.abort();
+    let cancelDeadline = connection.after(STALL_MS, abort);
+    const subscriptions = [
+        () => cancelDeadline(),
+        connection.ended.on(abort),
+        outbox.entries.subscribe((entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort()),
+    ];
+    const status = await (typeof XMLHttpRequest === 'function' ? putInBrowser : putWithFetch)({
+        url: session.options.uploadUrl?.(url) ?? url,
+        headers: [...headers.filter(([name]) => HEADERS.includes(name)), ['content-type', body.type]],
+        body,
+        signal: controller.signal,
+        onProgress(sent) {
+            cancelDeadline();
+            cancelDeadline = connection.after(STALL_MS, abort);
+            outbox.uploads.set(entry.id, sent / body.size);
+            outbox.changed.emit();
+        },
+    }).catch(() => 0);
+    for (const unsubscribe of subscriptions) unsubscribe();
+    outbox.uploads.delete(entry.id);
+
+    if (status >= 200 && status < 300) return void (await outbox.change(entry, { url: slot?.getChild('get')?.attrs.url }));
+    throw (
+        connection.error ??
+        new ChatError('upload-failed', `The upload has failed${status ? ` with status ${status}` : ''}.`, true)
+    );
+}
+
+/**
+ * Most browsers report no progress for `fetch`.
+ * @param {Transfer} transfer
+ * @returns {Promise<number>}
+ */
+function putInBrowser({ url, headers, body, signal, onProgress }) {
+    return new Promise((resolve) => {
+        const request = new XMLHttpRequest();
+        request.open('PUT', url);
+        for (const [name, value] of headers) request.setRequestHeader(name, value);
+        request.upload.onprogress = ({ loaded }) => onProgress(loaded);
+        request.onloadend = () => resolve(request.status);
+        signal.onabort = () => request.abort();
+        request.send(body);
+    });
+}
+
+/** @param {Transfer} transfer */
+async function putWithFetch({ url, headers, body, signal, onProgress }) {
+    let sent = 0;
+    const stream = new ReadableStream({
+        async pull(controller) {
+            if (sent === body.size) return controller.close();
+            const chunk = new Uint8Array(await body.slice(sent, sent + CHUNK_BYTES).arrayBuffer());
+            sent += chunk.length;
+            controller.enqueue(chunk);
+            onProgress(sent);
+        },
+    });
+    const withLength = { ...Object.fromEntries(headers), 'content-length': String(body.size) };
+    const options = { method: 'PUT', headers: withLength, body: stream, duplex: 'half', signal };
+    const response = await fetch(url, options);
+    await response.body?.cancel();
+    return response.status;
+}

@@ -1,0 +1,115 @@
+// The roster with its presence and requests (RFC 6121), and the block list (XEP-0191).
+
+import { xml } from '../../vendor/xmpp.js';
+import { ignoreRefusal } from '../errors.js';
+import { reuse, Value } from '../live.js';
+import { bare } from '../protocol/address.js';
+import * as ns from '../protocol/ns.js';
+
+/** @import { Contact } from '../../api.js' */
+/** @import { Element } from '../../vendor/xmpp.js' */
+
+/** If a contact has several devices, the first of these counts. */
+const PRESENCES = /** @type {const} */ (['busy', 'online', 'away']);
+
+/** @param {Element | undefined} list */
+const addressesIn = (list) => list?.getChildren('item').flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
+
+export class Contacts {
+    list = new Value(/** @type {Contact[]} */ ([]));
+    requests = new Value(/** @type {string[]} */ ([]));
+    blocked = new Value(/** @type {string[]} */ ([]));
+    /** Roster items by address. @type {Map<string, Element>} */
+    items = new Map();
+    /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
+    #presence = new Map();
+    #isPublishing = false;
+
+    /** @param {import('../session.js').Session} session */
+    constructor(session) {
+        session.loaders.push(async (connection) => {
+            const [roster, blocked] = await Promise.all(
+                [xml('query', { xmlns: ns.ROSTER }), xml('blocklist', { xmlns: ns.BLOCKING })].map((query) =>
+                    connection.request('get', query).catch(ignoreRefusal),
+                ),
+            );
+            this.items.clear();
+            this.#presence.clear();
+            this.requests.set([]);
+            this.blocked.set(addressesIn(blocked));
+            this.#applyRoster(roster);
+        });
+        session.stanzas.on((stanza) => {
+            if (stanza.is('presence') && !stanza.getChild('x', ns.MUC_USER)) this.#receivePresence(stanza);
+            if (stanza.is('iq') && stanza.attrs.type === 'set' && session.isFromAccount(stanza)) this.#receivePush(stanza);
+        });
+    }
+
+    /** @param {string} address */
+    has(address) {
+        return this.items.has(address);
+    }
+
+    /** @param {string} address */
+    seesPresence(address) {
+        return ['from', 'both'].includes(this.items.get(address)?.attrs.subscription ?? '');
+    }
+
+    /** @param {string} address */
+    removeRequest(address) {
+        this.requests.set(this.requests.get().filter((other) => other !== address));
+    }
+
+    /** @param {Element} stanza */
+    #receivePush(stanza) {
+        const [change] = stanza.getChildElements();
+        const named = addressesIn(change);
+        const others = this.blocked.get().filter((address) => !named.includes(address));
+        if (change?.is('query', ns.ROSTER)) this.#applyRoster(change);
+        if (change?.is('block', ns.BLOCKING)) this.blocked.set([...others, ...named]);
+        if (change?.is('unblock', ns.BLOCKING)) this.blocked.set(named.length ? others : []);
+    }
+
+    /** @param {Element | undefined} roster */
+    #applyRoster(roster) {
+        for (const item of roster?.getChildren('item') ?? []) {
+            const { jid = '', subscription } = item.attrs;
+            if (subscription === 'remove') this.items.delete(jid);
+            else this.items.set(jid, item);
+            if (this.seesPresence(jid)) this.removeRequest(jid);
+        }
+        this.#publish();
+    }
+
+    /** @param {Element} stanza */
+    #receivePresence(stanza) {
+        const { from = '', type } = stanza.attrs;
+        const address = bare(from);
+        if (type === 'subscribe') this.requests.set([...new Set([...this.requests.get(), address])]);
+        if (type === 'unsubscribe') this.removeRequest(address);
+        if (type && type !== 'unavailable') return;
+
+        const devices = this.#presence.get(address) ?? new Map();
+        const show = stanza.getChildText('show') ?? '';
+        if (type && from === address) devices.clear();
+        else if (type) devices.delete(from);
+        else if (show === 'dnd') devices.set(from, 'busy');
+        else devices.set(from, ['away', 'xa'].includes(show) ? 'away' : 'online');
+        this.#presence.set(address, devices);
+
+        // A login brings the presence of all contacts at once.
+        if (!this.#isPublishing) setTimeout(() => this.#publish(), 20);
+        this.#isPublishing = true;
+    }
+
+    #publish() {
+        this.#isPublishing = false;
+        /** @type {Contact[]} */
+        const contacts = [...this.items].map(([address, { attrs }]) => {
+            const devices = [...(this.#presence.get(address)?.values() ?? [])];
+            const presence = PRESENCES.find((one) => devices.includes(one)) ?? 'offline';
+            return { address, name: attrs.name, presence, isPending: attrs.ask === 'subscribe' };
+        });
+        this.list.set(reuse(this.list.get(), contacts, (contact) => contact.address));
+    }
+}

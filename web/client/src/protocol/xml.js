@@ -1,0 +1,53 @@
+// Data forms, encodings, and the checks that keep an app's input from ending the stream.
+
+import { xml } from '../../vendor/xmpp.js';
+import { invalid } from '../errors.js';
+import * as ns from './ns.js';
+
+/** @import { XmlElement } from '../../api.js' */
+/** @import { Element } from '../../vendor/xmpp.js' */
+
+const FORBIDDEN_CHARACTERS = /[^\t\n\r\x20-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/gu;
+const NAME = /^[A-Za-z_][\w.-]*$/;
+const DEPTH_MAX = 16;
+
+/** Characters that XML forbids become spaces. Text that was pasted from an office program has them. @param {Element} element */
+export const serialise = (element) => String(element).replace(FORBIDDEN_CHARACTERS, ' ');
+
+/** @param {string} text */
+export const utf8 = (text) => new TextEncoder().encode(text);
+
+/** One character for each byte, as `btoa` needs it. @param {Uint8Array} bytes */
+export const binary = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
+
+/** @param {string | undefined} value */
+export const isTrue = (value) => value === 'true' || value === '1';
+
+/** XEP-0004. Fields without a value are left out. @param {Record<string, string | undefined>} fields */
+export function form(fields) {
+    return xml(
+        'x',
+        { xmlns: ns.FORMS, type: 'submit' },
+        Object.entries(fields).map(
+            ([name, value]) => value !== undefined && xml('field', { var: name }, xml('value', {}, value)),
+        ),
+    );
+}
+
+/** @param {XmlElement} element @returns {Element} */
+export function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
+    const names = [name, ...Object.keys(attrs).filter((key) => key !== 'xml:lang')];
+    if (!names.every((one) => NAME.test(one))) throw invalid(`<${name}> has an invalid name or attribute name.`);
+    if (depth === 0 && !attrs.xmlns) throw invalid(`<${name}> needs an xmlns attribute.`);
+    if (depth > DEPTH_MAX) throw invalid(`Elements can be nested ${DEPTH_MAX} deep.`);
+    return xml(
+        name,
+        { ...attrs },
+        children.map((child) => (typeof child === 'string' ? child : fromPlain(child, depth + 1))),
+    );
+}
+
+/** @param {Element} element @returns {XmlElement} */
+export function toPlain({ name, attrs, children }) {
+    return { name, attrs, children: children.map((child) => (typeof child === 'string' ? child : toPlain(child))) };
+}

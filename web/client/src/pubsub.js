@@ -1,0 +1,101 @@
+// An app's own pubsub nodes (XEP-0060): `chat.pubsub`.
+
+import { xml } from '../vendor/xmpp.js';
+import { ChatError, logUnexpected } from './errors.js';
+import { Value } from './live.js';
+import { normalise } from './protocol/address.js';
+import { eventOf, pubsub } from './protocol/items.js';
+import * as ns from './protocol/ns.js';
+import { fromPlain, toPlain } from './protocol/xml.js';
+import { Job } from './tasks.js';
+
+/** @import * as api from '../api.js' */
+/** @import { Element } from '../vendor/xmpp.js' */
+/** @import { Connection } from './protocol/connection.js' */
+
+const ITEMS_MAX = 100;
+
+/** @implements {api.Pubsub} */
+export class Pubsub {
+    #session;
+    /** The open views. Those of one node share a subscription on the server. @type {Set<{to: string, node: string}>} */
+    #views = new Set();
+
+    /** @param {import('./session.js').Session} session */
+    constructor(session) {
+        this.#session = session;
+    }
+
+    /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
+    async publish(node, payload, { id = crypto.randomUUID(), service } = {}) {
+        const request = pubsub(xml('publish', { node }, xml('item', { id }, fromPlain(payload))));
+        const to = await this.#service(service);
+        await this.#session.request('set', request, to).catch(async (error) => {
+            if (error.code !== 'item-not-found') throw error;
+            await this.#session.request('set', pubsub(xml('create', { node })), to);
+            await this.#session.request('set', request, to);
+        });
+        return id;
+    }
+
+    /** @param {string} node @param {{service?: string}} options */
+    async subscribe(node, { service } = {}) {
+        const session = this.#session;
+        const to = await this.#service(service);
+        const view = { to, node };
+        const items = new Value(/** @type {api.Item[]} */ ([]));
+        /** The changes since the items were requested. @type {Element[] | undefined} */
+        let meanwhile;
+        /** @param {Connection} connection */
+        const load = async (connection) => {
+            if (!this.#views.has(view)) return;
+            await connection.request('set', pubsub(xml('subscribe', { node, jid: connection.fullAddress })), to);
+            meanwhile = [];
+            const result = await connection.request('get', pubsub(xml('items', { node, max_items: ITEMS_MAX })), to);
+            items.set([...(result?.getChild('items')?.getChildren('item') ?? []), ...meanwhile].reduce(applyChange, []));
+            meanwhile = undefined;
+        };
+        const reload = new Job(session, load);
+        const subscriptions = [
+            session.online.on(() => reload.schedule()),
+            session.stanzas.on((stanza) => {
+                const event = stanza.getChild('event', ns.EVENT)?.getChildElements()[0];
+                if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node) return;
+                const changes = eventOf(stanza, node)?.getChildElements() ?? [event];
+                meanwhile?.push(...changes);
+                items.set(changes.reduce(applyChange, items.get()));
+            }),
+        ];
+        const close = async () => {
+            for (const unsubscribe of subscriptions) unsubscribe();
+            this.#views.delete(view);
+            if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
+            const request = pubsub(xml('unsubscribe', { node, jid: session.connection?.fullAddress }));
+            await session.connection?.request('set', request, to).catch(logUnexpected);
+        };
+
+        this.#views.add(view);
+        await session
+            .connected()
+            .then(load)
+            .catch((error) => close().then(() => Promise.reject(error)));
+        return { get: items.get, subscribe: items.subscribe, close };
+    }
+
+    /** @param {string} [named] */
+    async #service(named) {
+        await this.#session.connected();
+        const service = named ?? this.#session.services?.pubsub;
+        if (!service) throw new ChatError('unsupported', 'The server has no pubsub service.');
+        return normalise(service);
+    }
+}
+
+/** @param {api.Item[]} items @param {Element} change @returns {api.Item[]} */
+function applyChange(items, change) {
+    if (change.is('purge') || change.is('delete')) return [];
+    const { id = '' } = change.attrs;
+    const others = items.filter((item) => item.id !== id);
+    const [payload] = change.getChildElements();
+    return change.is('item') ? [...others, { id, payload: payload && toPlain(payload) }].slice(-ITEMS_MAX) : others;
+}

@@ -1,0 +1,187 @@
+// Keeps the client connected. Each connection is a new session, for which the other modules load their state again.
+
+import { xml } from '../vendor/xmpp.js';
+import { ChatError, ignoreRefusal, isPermanent, logUnexpected, offline, reasonOf } from './errors.js';
+import { Signal, Value } from './live.js';
+import { Connection } from './protocol/connection.js';
+import { answerTo, capabilities, findServices } from './protocol/discovery.js';
+import { Login } from './protocol/login.js';
+import * as ns from './protocol/ns.js';
+import { AccountStorage } from './storage.js';
+import { memoryStore } from './stores/memory.js';
+import { backoff } from './tasks.js';
+
+/** @import { Options, Status } from '../api.js' */
+/** @import { Element } from '../vendor/xmpp.js' */
+
+const CONNECTION_WAIT_MS = 15_000;
+/** A connection that ends sooner counts as a failed attempt. */
+const STABLE_MS = 5000;
+
+export class Session {
+    status = new Value(/** @type {Status} */ ({ state: 'connecting' }));
+    /** Set while the client is online. @type {Connection | undefined} */
+    connection;
+    /** @type {import('./protocol/discovery.js').Services | undefined} */
+    services;
+    /** These run before a connection counts as online. @type {((connection: Connection) => Promise<void>)[]} */
+    loaders = [];
+    /** @type {Signal<Connection>} */
+    online = new Signal();
+    /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
+    stanzas = new Signal();
+    /** The `<show/>` of the user's presence. @type {string | undefined} */
+    show;
+    isStopped = false;
+
+    #login;
+    /** All open connections, including those that are logging in. @type {Set<Connection>} */
+    #connections = new Set();
+    #endPause = () => {};
+
+    /** @param {Options} options */
+    constructor(options) {
+        this.options = { ...options, password: undefined, token: undefined };
+        this.account = options.address;
+        this.storage = new AccountStorage(options.store ?? memoryStore(), options.address);
+        this.#login = new Login(options, this.storage);
+        this.opened = this.storage.open(options.token);
+        this.opened.then(() => this.#run()).catch((error) => this.stop({ state: 'closed', error: reasonOf(error) }));
+        // Another tab has logged out.
+        this.storage.device.subscribe((device) => device || this.isStopped || this.stop({ state: 'logged-out' }));
+    }
+
+    assertRunning() {
+        if (this.isStopped) throw new ChatError('closed', 'The client is closed or logged out.');
+    }
+
+    /** Whether the server has sent a stanza on behalf of the user's account. @param {Element} stanza */
+    isFromAccount(stanza) {
+        return (stanza.attrs.from ?? this.account) === this.account;
+    }
+
+    /** Waits a limited time for a connection. */
+    async connected() {
+        if (!this.connection && !this.isStopped) {
+            await new Promise((resolve) => {
+                const finish = () => {
+                    clearTimeout(timer);
+                    unsubscribe();
+                    resolve(undefined);
+                };
+                const timer = setTimeout(finish, CONNECTION_WAIT_MS);
+                const unsubscribe = this.status.subscribe(({ state }) => state === 'offline' || finish());
+            });
+        }
+        this.assertRunning();
+        if (!this.connection) throw offline();
+        return this.connection;
+    }
+
+    /** @param {'get' | 'set'} type @param {Element} payload @param {string} [to] */
+    async request(type, payload, to) {
+        return (await this.connected()).request(type, payload, to);
+    }
+
+    async sendPresence(connection = this.connection) {
+        const features = await capabilities();
+        connection?.send(xml('presence', {}, features, this.show && xml('show', {}, this.show)));
+    }
+
+    reconnect() {
+        this.connection?.probe();
+        this.#endPause();
+    }
+
+    /** Ends another tab's session, so that nothing that it has sent can arrive any more. @param {number} tab */
+    async evict(tab) {
+        this.assertRunning();
+        const connection = this.#connect();
+        await this.#login.bind(connection, tab).finally(() => connection.drop());
+    }
+
+    async revokeTokens() {
+        if (!this.storage.device.get()?.tokens.length) return;
+        const connection = this.#connect();
+        await this.#login.revoke(connection).finally(() => connection.drop());
+    }
+
+    /** @param {Status} status */
+    async stop(status) {
+        await this.disconnect();
+        if (!['logged-out', 'closed'].includes(this.status.get().state)) this.status.set(status);
+    }
+
+    /** Ends all connections for good. */
+    async disconnect() {
+        this.isStopped = true;
+        this.connection = undefined;
+        this.#endPause();
+
+        const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
+        await Promise.all([...this.#connections].map((connection) => (mayResend ? connection.drop() : connection.close())));
+        await this.opened.then(() => this.storage.load()).catch(logUnexpected);
+        this.storage.close();
+    }
+
+    #connect() {
+        const connection = new Connection(this.options);
+        this.#connections.add(connection);
+        connection.ended.on(() => this.#connections.delete(connection));
+        return connection;
+    }
+
+    async #run() {
+        for (let failures = 0; !this.isStopped; failures++) {
+            const connection = this.#connect();
+            const ended = new Promise(connection.ended.on);
+            const error = await this.#start(connection).then(
+                () => {
+                    connection.after(STABLE_MS, () => (failures = 0));
+                    return ended;
+                },
+                (failure) => failure,
+            );
+            this.connection = undefined;
+            if (this.isStopped) return;
+
+            connection.drop();
+            if (isPermanent(error) && !connection.fullAddress) return this.stop({ state: 'logged-out', error: reasonOf(error) });
+            await new Promise((resolve) => {
+                const timer = setTimeout(resolve, backoff(failures));
+                this.#endPause = () => resolve(clearTimeout(timer));
+                this.status.set({ state: 'offline', error: reasonOf(error) });
+            });
+        }
+    }
+
+    /** @param {Connection} connection */
+    async #start(connection) {
+        /** @type {Element[]} */
+        const held = [];
+        connection.received.on((element) => {
+            const isRequest = element.is('iq') && ['get', 'set'].includes(element.attrs.type ?? '');
+            if (isRequest) connection.send(answerTo(element, this.account));
+            else if (!element.is('message') && !element.is('presence')) return;
+            if (this.connection === connection) this.stanzas.emit(element);
+            else held.push(element);
+        });
+
+        try {
+            await this.#login.bind(connection, this.storage.tab);
+            this.services ??= await findServices(connection);
+            await Promise.all([
+                connection.request('set', xml('skip-replay', { xmlns: ns.EIDER_MUCSUB })).catch(ignoreRefusal),
+                // Presence starts the notifications, so no change falls between them and the loaded state.
+                this.sendPresence(connection).then(() => Promise.all(this.loaders.map((load) => load(connection)))),
+            ]);
+            this.assertRunning();
+            this.connection = connection;
+        } finally {
+            // They may be acknowledged already, so they count even if the connection has failed.
+            for (const stanza of held.splice(0)) this.stanzas.emit(stanza);
+        }
+        this.online.emit(connection);
+        if (!this.isStopped) this.status.set({ state: 'online' });
+    }
+}

@@ -1,0 +1,130 @@
+// What a device stores for one account. Other tabs can change it at any time, so every change is one atomic update.
+
+import { logUnexpected } from './errors.js';
+import { Value } from './live.js';
+import { utf8 } from './protocol/xml.js';
+import { serial } from './tasks.js';
+
+/** @import { Options, Store } from '../api.js' */
+/** @import { MessageRecord } from './messages/record.js' */
+/** @import { Entry } from './outbox/outbox.js' */
+
+/**
+ * @typedef {{id: string, tag: string, tokens: string[]}} Device Only the server learns `id`, whereas `tag` is public.
+ * @typedef {{conversation: string, text: string}} Draft
+ * @typedef {{group: string, from: string, reason?: string, password?: string}} Invitation
+ */
+
+/**
+ * A JSON value in the store, with a copy in memory.
+ * @template T
+ * @extends {Value<T>}
+ */
+export class Stored extends Value {
+    #store;
+    #empty;
+    #inTurn = serial();
+
+    /** @param {Store} store @param {string} key @param {T} empty */
+    constructor(store, key, empty) {
+        super(empty);
+        this.key = key;
+        this.#store = store;
+        this.#empty = empty;
+    }
+
+    async load() {
+        await this.#inTurn(async () => this.set(this.#decode(await this.#store.get(this.key))));
+        return this.get();
+    }
+
+    /** @param {(value: T) => T} change */
+    update(change) {
+        return this.#inTurn(async () => {
+            let value = this.#empty;
+            await this.#store.update(this.key, (bytes) => {
+                value = change(this.#decode(bytes));
+                const json = JSON.stringify(value);
+                return json === JSON.stringify(this.#empty) ? undefined : utf8(json);
+            });
+            this.set(value);
+        });
+    }
+
+    clear() {
+        return this.update(() => this.#empty);
+    }
+
+    /** @param {Uint8Array | undefined} bytes @returns {T} */
+    #decode(bytes) {
+        return bytes ? JSON.parse(new TextDecoder().decode(bytes)) : this.#empty;
+    }
+}
+
+export class AccountStorage {
+    tab = 1;
+    #store;
+    #account;
+    #values;
+    /** @type {{close(): void} | undefined} */
+    #share;
+
+    /** @param {Store} store @param {string} account */
+    constructor(store, account) {
+        this.#store = store;
+        this.#account = account;
+        this.device = new Stored(store, `${account}/device`, /** @type {Device | null} */ (null));
+        this.outbox = new Stored(store, `${account}/outbox`, /** @type {Entry[]} */ ([]));
+        this.drafts = new Stored(store, `${account}/drafts`, /** @type {Draft[]} */ ([]));
+        this.invitations = new Stored(store, `${account}/invitations`, /** @type {Invitation[]} */ ([]));
+        this.refusals = new Stored(store, `${account}/refusals`, /** @type {MessageRecord[]} */ ([]));
+        this.#values = [this.device, this.outbox, this.drafts, this.invitations, this.refusals];
+    }
+
+    /** @param {Options['token']} token */
+    async open(token) {
+        const share = await this.#store.share?.(this.#account, (key) => {
+            this.#values
+                .find((value) => value.key === key)
+                ?.load()
+                .catch(logUnexpected);
+        });
+        this.#share = share;
+        this.tab = share?.tab ?? 1;
+        await this.device.update(
+            (device) =>
+                device ?? {
+                    id: token?.device ?? crypto.randomUUID(),
+                    tag: crypto.randomUUID().slice(0, 8),
+                    tokens: token ? [token.secret] : [],
+                },
+        );
+        await this.load();
+    }
+
+    /** This also waits for the updates in progress. */
+    async load() {
+        await Promise.all(this.#values.map((value) => value.load()));
+    }
+
+    /** @param {string} id */
+    file(id) {
+        return this.#store.get(`${this.#account}/file/${id}`);
+    }
+
+    /** @param {string} id @param {Uint8Array | undefined} bytes */
+    setFile(id, bytes) {
+        return this.#store.update(`${this.#account}/file/${id}`, () => bytes);
+    }
+
+    async clear() {
+        for (const { id, file } of await this.outbox.load()) {
+            if (file) await this.setFile(id, undefined);
+        }
+        await Promise.all(this.#values.map((value) => value.clear()));
+    }
+
+    close() {
+        this.#share?.close();
+    }
+}
