@@ -1,0 +1,218 @@
+// The API against a real server, on a good network.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { deviceOf, equals, people, plainSession, WebSocket } from "./support/devices.js";
+import { Eider, eventually } from "./support/servers.js";
+
+const server = await new Eider({ host: 'invitations = "accounts"' }).start();
+const order = (id) => ({ name: "order", attrs: { xmlns: "urn:example:shop", id }, children: ["<paid>"] });
+
+describe("the API", { concurrency: 3 }, () => {
+  test("contacts, presence, typing, receipts and read state", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await anna.chat.people.add(bert.address, "Robert");
+    await equals(bert.chat.people.requests.get, [anna.address]);
+    await bert.chat.people.add(anna.address);
+    bert.chat.people.setPresence("busy");
+    await equals(anna.chat.people.contacts.get, [{ address: bert.address, name: "Robert", presence: "busy", isPending: false }]);
+    await equals(bert.chat.people.requests.get, []);
+    assert.deepEqual(await anna.chat.people.find("rob"), [{ address: bert.address, name: "Robert" }]);
+
+    const { typing } = bert.with(anna);
+    anna.with(bert).setTyping(true);
+    await equals(typing.get, [anna.address]);
+    await anna.say(bert, "hello");
+    await equals(() => [typing.get(), anna.messages(bert)[0].state, bert.summary(anna).unread], [[], "delivered", 1]);
+    bert.with(anna).markRead(await bert.sees(anna, "hello"));
+    await equals(() => [anna.messages(bert)[0].state, bert.summary(anna).unread], ["read", 0]);
+    await anna.chat.people.remove(bert.address);
+    await equals(anna.chat.people.contacts.get, []);
+  });
+
+  test("flags and a deletion reach a device, even if it was offline", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const laptop = await deviceOf(t, anna);
+    await bert.say(anna, "old");
+    await anna.say(anna, "note to self");
+    await anna.with(bert).set({ pinned: true, muted: true, archived: true, markedUnread: true });
+    await eventually(() =>
+      ["pinned", "muted", "archived", "markedUnread"].every((flag) => laptop.chat.conversations.get()[0][flag]),
+    );
+    for (const device of [anna, laptop]) await device.sees(bert, "old");
+    laptop.proxy.isDown = true;
+    laptop.proxy.cut();
+    await anna.with(bert).delete();
+    await equals(() => [anna.summary(bert), anna.texts(bert)], [undefined, []]);
+    await bert.say(anna, "new");
+    laptop.proxy.isDown = false;
+    await equals(() => [laptop.texts(bert), laptop.texts(anna)], [["new"], ["note to self"]]);
+  });
+
+  test("a read marker counts if it overtakes a list that lacks it", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await bert.say(anna, "hello");
+    const message = await anna.sees(bert, "hello");
+    let release;
+    class SlowList extends WebSocket {
+      emit(event, frame, ...rest) {
+        const deliver = () => super.emit(event, frame, ...rest);
+        if (!release && /<fin.*inbox/.test(frame)) release = deliver;
+        else deliver();
+        if (/<displayed/.test(frame)) release();
+      }
+    }
+    const laptop = await deviceOf(t, anna, { WebSocket: SlowList });
+    await eventually(() => Boolean(release));
+    anna.with(bert).markRead(message);
+    await equals(() => laptop.summary(bert).unread, 0);
+  });
+
+  test("a timeline opens at a search result, and pages both ways", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const texts = Array.from({ length: 130 }, (_, index) => `word${index}x`);
+    await plainSession(server, anna.address, (exchange) =>
+      exchange([
+        ...texts.map((text) => `<message type='chat' id='${text}' to='${bert.address}'><body>${text}</body></message>`),
+        "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+    const found = await eventually(async () => (await bert.chat.search("word60x"))[0] ?? false, 300);
+    const timeline = bert.with(found.conversation).timeline({ around: found });
+    await eventually(() => !timeline.get().isLoading);
+    const shown = timeline.get().messages.find(({ key }) => key === found.key);
+    assert.ok(shown && timeline.get().hasOlder && timeline.get().hasNewer);
+    await anna.say(bert, "live");
+    await Promise.all([timeline.older(), timeline.newer(), timeline.older()]);
+    assert.deepEqual(
+      timeline.get().messages.map(({ text }) => text),
+      [...texts, "live"],
+    );
+    assert.ok(timeline.get().messages.includes(shown));
+  });
+
+  test("files with progress, and an app's own elements", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const progress = [];
+    anna.timeline(bert).subscribe(({ messages }) => progress.push(messages[0]?.file.progress));
+    await anna.say(bert, "caption", { file: new File(["x".repeat(200_000)], "grüße 1.txt") });
+    const { file } = await bert.sees(anna, "caption");
+    assert.equal(file.name, "grüße 1.txt");
+    assert.equal((await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text()).length, 200_000);
+    assert.ok(progress.some((part) => part > 0 && part < 1));
+    await anna.with(bert).send({ elements: [order("1")] });
+    assert.deepEqual((await bert.sees(anna, "")).elements, [order("1")]);
+  });
+
+  test("a group from its creation to leaving it", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const laptop = await (await deviceOf(t, bert)).online();
+    const { groups } = anna.chat;
+    const group = await groups.create({ name: "Trip", members: [bert.address, carla.address] });
+    await equals(() => anna.summary(group).name, "Trip");
+    for (const { chat } of [bert, carla]) await equals(() => chat.groups.invitations.get()[0].from, anna.address);
+    await bert.chat.groups.join(group, { nickname: "Bert" });
+    await carla.chat.groups.leave(group);
+    for (const { chat } of [bert, laptop, carla]) await equals(chat.groups.invitations.get, []);
+    await equals(() => laptop.summary(group).name, "Trip");
+    await laptop.say(group, "rude");
+    assert.ok((await bert.sees(group, "rude")).isOwn);
+    const members = await groups.members(group);
+    assert.deepEqual(
+      members.map(({ address, role }) => [address, role]),
+      [
+        [anna.address, "owner"],
+        [bert.address, "member"],
+      ],
+    );
+
+    await groups.moderate(await anna.sees(group, "rude"), "be kind");
+    await equals(() => bert.messages(group)[0].retracted, { by: "moderator", reason: "be kind" });
+    await groups.setVoice(group, "Bert", false);
+    const muted = await bert.say(group, "muted");
+    assert.equal(muted.error.code, "forbidden");
+    await bert.with(group).discard(muted);
+    await assert.rejects(bert.chat.groups.setRole(group, anna.address, "banned"), { isTemporary: false });
+    await groups.setProfile(group, { name: "Hike", picture: new Blob(["picture"], { type: "image/png" }) });
+    assert.equal(await (await bert.chat.people.profile(group)).picture.text(), "picture");
+    await anna.say(group, "boots");
+    await equals(() => [laptop.summary(group).name, laptop.summary(group).unread], ["Hike", 1]);
+    bert.with(group).markRead(await bert.sees(group, "boots"));
+    await equals(() => laptop.summary(group).unread, 0);
+    await equals(async () => (await bert.chat.search("boots")).map(({ sender }) => sender), [anna.address]);
+
+    await bert.chat.groups.leave(group);
+    await equals(async () => [(await groups.members(group)).length, laptop.summary(group)], [1, undefined]);
+    await groups.invite(group, carla.address);
+    await equals(() => carla.chat.groups.invitations.get().length, 1);
+    await carla.chat.groups.join(group);
+    await groups.setRole(group, carla.address, "none");
+    await equals(() => carla.summary(group).left, true);
+    assert.equal((await carla.say(group, "outside")).state, "failed");
+  });
+
+  test("an open, anonymous group without an archive, and a private message in it", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = "open@conference.localhost";
+    await server.command("room", "create", group, "enablearchiving=0", "--owner", anna.address);
+    for (const { chat } of [anna, bert]) await chat.groups.join(group, { nickname: "Same" });
+    await anna.with(group).edit(await anna.say(group, "typo"), "fixed");
+    await equals(
+      () => bert.messages(group).map(({ text, sender, isOwn }) => [text, sender, isOwn]),
+      [["fixed", undefined, false]],
+    );
+    await equals(() => [bert.summary(group).unread, bert.summary(group).latest.text], [1, "fixed"]);
+    await bert.say(`${group}/Same`, "psst");
+    await anna.sees(`${group}/Same 2`, "psst");
+    await equals(() => anna.summary(`${group}/Same 2`).unread, 1);
+
+    await bert.with(group).set({ muted: true, pinned: true });
+    const laptop = await deviceOf(t, bert);
+    await equals(() => [laptop.summary(group).muted, laptop.summary(group).pinned], [true, true]);
+  });
+
+  test("a subscriber recognises its own messages, and can leave", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = "team@conference.localhost";
+    await server.command("room", "create", group, "membersonly=1", "--owner", anna.address, "--subscribe");
+    await server.command("room", "set", group, "--member", bert.address, "--subscribe");
+    const laptop = await (await deviceOf(t, bert)).online();
+    const heard = [];
+    laptop.chat.onMessage(({ text }) => heard.push(text));
+    await laptop.say(group, "mine");
+    await anna.say(group, "hers");
+    await equals(() => heard, ["hers"]);
+    await equals(() => bert.messages(group).map(({ isOwn }) => isOwn), [true, false]);
+    await bert.chat.groups.leave(group);
+    await equals(() => laptop.summary(group)?.left ?? true, true);
+  });
+
+  test("profiles, reports and invitation links", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await anna.chat.people.setProfile({ picture: new Blob(["picture"], { type: "image/png" }) });
+    await anna.chat.people.setProfile({ name: "Anna Berg" });
+    const { name, picture } = await bert.chat.people.profile(anna.address);
+    assert.deepEqual([name, await picture.text()], ["Anna Berg", "picture"]);
+    assert.match(await anna.chat.people.invitationLink(), /^https:\/\/localhost/);
+    await anna.say(bert, "buy now");
+    await bert.chat.people.report(await bert.sees(anna, "buy now"), "spam");
+    await equals(bert.chat.people.blocked.get, [anna.address]);
+    assert.match(JSON.stringify(await server.command("report", "list")), new RegExp(anna.address));
+  });
+
+  test("a pubsub node stays current across a reconnection", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id });
+    await assert.rejects(bert.chat.pubsub.subscribe("orders"), { code: "item-not-found" });
+    await publish("1");
+    const orders = await bert.chat.pubsub.subscribe("orders");
+    await publish("2");
+    await equals(() => orders.get().length, 2);
+    bert.proxy.cut();
+    await publish("3");
+    await equals(
+      orders.get,
+      ["1", "2", "3"].map((id) => ({ id, payload: order(id) })),
+    );
+    await orders.close();
+  });
+});

@@ -1,0 +1,169 @@
+// From stanzas to messages, without a server.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Group } from "../../web/client/src/groups/group.js";
+import { fold } from "../../web/client/src/messages/fold.js";
+import { readRecord, unwrap } from "../../web/client/src/messages/record.js";
+import { parse } from "../../web/client/vendor/xmpp.js";
+
+const account = "anna@example.org";
+const ROOM = "room@rooms.example.org";
+const body = (text) => `<body>${text}</body>`;
+const edit = (id, text) => `${body(text)}<replace xmlns='urn:xmpp:message-correct:0' id='${id}'/>`;
+const retract = (id, inner = "") =>
+  `${body("fallback")}<retract xmlns='urn:xmpp:message-retract:1' id='${id}'>${inner}</retract>`;
+const react = (id, ...emojis) =>
+  `<reactions xmlns='urn:xmpp:reactions:0' id='${id}'>${emojis.map((one) => `<reaction>${one}</reaction>`).join("")}</reactions>`;
+const MODERATED = "<moderated xmlns='urn:xmpp:message-moderate:1'/><reason>spam</reason>";
+const message = (attributes, id, content) =>
+  `<message xmlns='jabber:client' ${attributes} id='${id}'>${content}<origin-id xmlns='urn:xmpp:sid:0' id='${id}'/></message>`;
+const anna = (id, content) => message(`type='chat' from='${account}/a' to='bert@example.org'`, id, content);
+const bert = (id, content) => message("type='chat' from='bert@example.org/b'", id, content);
+const occupant = (nickname, person, id, content) =>
+  message(
+    `type='groupchat' from='${ROOM}${nickname && `/${nickname}`}'`,
+    id,
+    `${content}
+    <occupant-id xmlns='urn:xmpp:occupant-id:0' id='${person}'/><stanza-id xmlns='urn:xmpp:sid:0' by='${ROOM}' id='s${id}'/>`,
+  );
+
+function records(stanzas, features = ["urn:xmpp:occupant-id:0"]) {
+  const group = Object.assign(new Group({ account }, undefined, ROOM), { info: { features } });
+  const reader = { account, find: (address) => (address === ROOM ? group : undefined) };
+  return stanzas.flatMap((text) => unwrap(parse(text), account) ?? []).flatMap((stanza) => readRecord(stanza, reader) ?? []);
+}
+const folded = (...stanzas) => fold(records(stanzas));
+const texts = (...stanzas) => folded(...stanzas).map(({ text }) => text);
+
+test("copies are shown once, but a contact cannot hide a message by reusing its id", () => {
+  assert.deepEqual(texts(bert(1, body("his")), anna(1, body("hers")), bert(1, body("his"))), ["his", "hers"]);
+});
+
+test("messages that share a plain id stay apart", () => {
+  const plain = (n) =>
+    `<message from='bert@example.org' id='1'>${body(n)}<stanza-id xmlns='urn:xmpp:sid:0' by='${account}' id='${n}'/></message>`;
+  assert.deepEqual(texts(plain(1), plain(2), plain(1)), ["1", "2"]);
+});
+
+test("the last edit counts, whichever version it names", () => {
+  assert.deepEqual(texts(bert(1, body("a")), bert(2, edit(1, "b")), bert(3, edit(2, "c")), bert(2, edit(1, "b"))), ["c"]);
+});
+
+test("an edit is a message of its own only if its original cannot be loaded", () => {
+  const edits = records([bert(2, edit(1, "b")), bert(3, edit(1, "c"))]);
+  assert.deepEqual(fold(edits, { hasOlder: true }), []);
+  assert.deepEqual(
+    fold(edits).map(({ text }) => text),
+    ["c"],
+  );
+});
+
+test("a contact cannot edit, retract or moderate the user's message", () => {
+  assert.equal(texts(anna(1, body("a")), bert(2, edit(1, "b")), bert(3, retract(1)), bert(4, retract(1, MODERATED)))[0], "a");
+});
+
+test("in a group, a message belongs to the person and not to the nickname", () => {
+  const original = occupant("Bert", "b", 1, body("a"));
+  assert.equal(texts(original, occupant("Bert", "x", 2, edit(1, "b")), occupant("Bert", "x", 3, retract("s1")))[0], "a");
+  assert.deepEqual(texts(original, occupant("Robert", "b", 2, edit(1, "b"))), ["b"]);
+  assert.deepEqual(folded(original, occupant("Robert", "b", 2, retract("s1")))[0].retracted, { by: "sender" });
+});
+
+test("occupant ids count only if the group assigns them", () => {
+  const stanzas = [body("a"), edit(0, "b"), retract("s0")].map((content, id) => occupant("Bert", "b", id, content));
+  assert.deepEqual(
+    fold(records(stanzas, [])).map(({ text }) => text),
+    ["a", "b"],
+  );
+});
+
+test("an occupant cannot claim an address", () => {
+  const claim = `<x xmlns='http://jabber.org/protocol/muc#user'><item jid='${account}'/></x>`;
+  const [{ sender, isOwn }] = folded(occupant("Anna", "own", 1, body("a") + claim));
+  assert.deepEqual([sender, isOwn], [undefined, false]);
+});
+
+test("only the group itself moderates", () => {
+  const original = occupant("Bert", "b", 1, body("a"));
+  assert.deepEqual(texts(original, occupant("room", "room", 2, retract("s1", MODERATED))), ["a"]);
+  assert.deepEqual(folded(original, occupant("", "", 2, retract("s1", MODERATED)))[0].retracted, {
+    by: "moderator",
+    reason: "spam",
+  });
+});
+
+test("tombstones look like the live retraction, which nothing undoes", () => {
+  const tombstone = "<retracted xmlns='urn:xmpp:message-retract:1' id='4'/>";
+  const rest = [anna(3, react(1, "👍")), bert(4, retract(1)), bert(5, edit(1, "again"))];
+  const timeless = (...stanzas) => folded(...stanzas, ...rest).map((one) => ({ ...one, time: 0 }));
+  const live = timeless(bert(1, body("a")), bert(2, edit(1, "b")));
+  assert.deepEqual(live, timeless(bert(1, tombstone), bert(2, tombstone)));
+  assert.deepEqual(
+    live.map(({ text, reactions }) => [text, reactions]),
+    [["", []]],
+  );
+});
+
+test("a person's reactions replace the earlier ones", () => {
+  const [{ reactions }] = folded(
+    anna(2, react(1, "👍")),
+    bert(1, body("a")),
+    bert(3, react(1, "🎉")),
+    bert(4, react(1, "👍", "👍")),
+  );
+  assert.deepEqual(reactions, [{ emoji: "👍", senders: [account, "bert@example.org"], isOwn: true }]);
+});
+
+test("a reply shows the original instead of its sender's quotation", () => {
+  const reply = bert(
+    2,
+    `${body("> 🎉🎉\nyes")}<reply xmlns='urn:xmpp:reply:0' id='1'/>
+    <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='5'/></fallback>`,
+  );
+  const [original, { text, replyTo }] = folded(anna(1, body("real")), reply);
+  assert.deepEqual([text, replyTo], ["yes", { id: "1", key: original.key, text: "real" }]);
+  assert.deepEqual(folded(reply)[0].replyTo, { id: "1", text: "🎉🎉" });
+});
+
+test("a marker covers the earlier messages, and a receipt only one", () => {
+  const marker = (id) => `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/>`;
+  const own = [1, 2, 3, 4].map((id) => anna(id, body(id)));
+  const messages = folded(
+    ...own,
+    bert(5, marker(2)),
+    bert(6, "<received xmlns='urn:xmpp:receipts' id='4'/>"),
+    anna(7, marker(4)),
+  );
+  assert.deepEqual(
+    messages.map(({ state }) => state),
+    ["read", "read", "sent", "delivered"],
+  );
+});
+
+test("a queued edit is applied, and a failed one is reported", () => {
+  const [original, change] = records([anna(1, body("a")), anna(2, edit(1, "b"))]);
+  const error = { code: "forbidden", message: "no" };
+  assert.equal(fold([original, { ...change, unsent: { state: "queued" } }])[0].text, "b");
+  const [shown] = fold([original, { ...change, unsent: { state: "failed", error } }]);
+  assert.deepEqual([shown.text, shown.state, shown.error], ["a", "sent", error]);
+});
+
+test("only the account wraps carbons, and only a group its own messages", () => {
+  const carbon = (from) =>
+    `<message from='${from}'><sent xmlns='urn:xmpp:carbons:2'><forwarded>${anna(1, body("a"))}</forwarded></sent></message>`;
+  const event = (from, inner) => `<message from='${from}'><event xmlns='http://jabber.org/protocol/pubsub#event'>
+    <items node='urn:xmpp:mucsub:nodes:messages'><item>${inner}</item></items></event></message>`;
+  const inner = occupant("Bert", "b", 1, body("b"));
+  assert.deepEqual(texts(carbon(account), event(ROOM, inner)), ["a", "b"]);
+  assert.deepEqual(texts(carbon("bert@example.org"), event(`${ROOM}/Eve`, inner), event(ROOM, bert(1, body("c")))), []);
+});
+
+test("only HTTP links become files, and encrypted messages are marked", () => {
+  const link = (id, url) => bert(id, `${body(url)}<x xmlns='jabber:x:oob'><url>${url}</url></x>`);
+  const encrypted = bert(3, `${body("fallback")}<encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>`);
+  const messages = folded(link(1, "javascript:alert(1)"), link(2, "https://example.org/100%"), encrypted);
+  assert.deepEqual(
+    messages.map(({ file, unsupported }) => file?.name ?? unsupported),
+    [undefined, "100%", "encrypted"],
+  );
+});

@@ -1,0 +1,54 @@
+// The README's examples, with the packed library in a project outside the checkout.
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { archivedTexts, people, REPOSITORY } from "./support/devices.js";
+import { Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
+
+const server = await new Eider().start();
+const cwd = scratch();
+const tools = `${REPOSITORY}/target/tools`;
+const inProject = (program, words, env) =>
+  run(program, words, { cwd, env: { ...process.env, HOME: cwd, ...env } }).then(
+    ({ stdout }) => stdout,
+    (error) => assert.fail(error.message + error.stdout),
+  );
+
+writeFileSync(`${cwd}/package.json`, '{"type": "module"}');
+const archive = await inProject("npm", ["pack", "--offline", "--silent", `${REPOSITORY}/web/client`]);
+await inProject("npm", ["install", "--offline", "--no-audit", `./${archive.trim()}`]);
+mkdirSync(`${cwd}/node_modules/@types`);
+for (const name of ["ws", "react", "react-dom", "@types/react"]) {
+  symlinkSync(`${tools}/library/node_modules/${name}`, `${cwd}/node_modules/${name}`);
+}
+const readme = readFileSync(`${cwd}/node_modules/eider-client/README.md`, "utf8");
+
+test("the first example runs, and the second time without a password", async () => {
+  const accounts = await Promise.all(["anna", "bert"].map((name) => server.addUser(name)));
+  writeFileSync(`${cwd}/hello.mjs`, readme.match(/```js\n(.*?)```/s)[1]);
+  const hello = (env) => inProject("node", ["hello.mjs", `ws://127.0.0.1:${server.port}/ws`, ...accounts], env);
+  assert.match(await hello({ PASSWORD }), /anna@localhost: Hello! \(sent\)/);
+  assert.match(await hello({ PASSWORD: undefined }), /(anna@localhost: Hello! \(sent\)\n){2}/);
+  assert.deepEqual(await archivedTexts(server, accounts[1]), ["Hello!", "Hello!"]);
+});
+
+test("the React example builds with strict TypeScript, and renders", async (t) => {
+  writeFileSync(`${cwd}/app.tsx`, `${readme.match(/```tsx\n(.*?)```/s)[1]}export { fileStore } from "eider-client/node";`);
+  const options = "--strict --skipDefaultLibCheck --jsx react-jsx --module nodenext --target es2022 app.tsx";
+  await inProject(`${tools}/library/node_modules/.bin/tsc`, options.split(" "));
+
+  const [carla] = await people(t, server, "carla");
+  await carla.say(carla, "Buy milk");
+  const { List } = await import(`${cwd}/app.js`);
+  const { createElement } = await import(`${cwd}/node_modules/react/index.js`);
+  const { renderToString } = await import(`${cwd}/node_modules/react-dom/server.node.js`);
+  await eventually(() => assert.match(renderToString(createElement(List, { chat: carla.chat })), /Buy milk/));
+});
+
+test("it is at most 50 KB gzipped, with its dependencies", async (t) => {
+  const options = ["--bundle", "--minify", "--format=esm", "eider-client"];
+  const bundle = await inProject(`${tools}/web-bundle/node_modules/.bin/esbuild`, options);
+  t.diagnostic(`${bundle.length} bytes minified, ${gzipSync(bundle).length} gzipped`);
+  assert.ok(gzipSync(bundle).length <= 50_000);
+});
