@@ -67,8 +67,6 @@ await build({
   entryPoints: ["web/index.html", "web/style.css", "web/app.ts", "worker/worker.ts"],
   entryNames: "[name]",
   loader: { ".html": "copy" },
-  // @xmpp/client imports this module, but does not use it for a WebSocket URL.
-  alias: { "node:dns": "data:text/javascript,export default {}" },
   bundle: true,
   outdir: "dist",
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -44,7 +44,10 @@ async function freePorts(count) {
 
 const isSource = (path) => !/\/messenger\/(node_modules|data|dist)$/.test(path);
 cpSync(`${env.REPOSITORY}/docs/examples/messenger`, directory, { recursive: true, filter: isSource });
-symlinkSync(`${env.REPOSITORY}/target/tools/messenger/node_modules`, `${directory}/node_modules`);
+const installed = `${env.REPOSITORY}/target/tools/messenger/node_modules`;
+mkdirSync(`${directory}/node_modules`);
+for (const name of readdirSync(installed)) symlinkSync(`${installed}/${name}`, `${directory}/node_modules/${name}`);
+symlinkSync(`${env.REPOSITORY}/web/client`, `${directory}/node_modules/eider-client`);
 const config = readFileSync(`${directory}/eider.toml`, "utf8");
 writeFileSync(`${directory}/eider.toml`, config.replace("[[push.services]]", "$&\nnetworks = ['127.0.0.1/32']"));
 

@@ -1,18 +1,29 @@
-// The page. It draws the state below, and leaves the protocol to chat.ts.
+// The page. It draws the state of the client library, which handles the protocol.
+import {
+  type Chat,
+  type Conversation,
+  createChat,
+  indexedDbStore,
+  type Message,
+  type Summary,
+  type Timeline,
+} from "eider-client";
 import * as backend from "./backend.ts";
-import { Chat, type Conversation, type Message, timeline } from "./chat.ts";
 
-const browserId: string = (localStorage.browserId ??= crypto.randomUUID());
-const online = new Set<string>();
+const STATUS = {
+  connecting: "Connecting…",
+  online: "Connected",
+  offline: "Reconnecting…",
+  "logged-out": "Logged out",
+  closed: "",
+};
 let chat: Chat;
 let user = "";
-let address = "";
 let names = new Map<string, string>();
 let showsArchive = false;
-let conversations: Conversation[] = [];
-let open: { chat: string; name: string; received: Message[]; readUpTo?: string } | undefined;
-let refreshTimer: number | undefined;
+let open: { conversation: Conversation; timeline: Timeline } | undefined;
 
+const summaryOf = (wanted?: string): Summary | undefined => chat.conversations.get()?.find(({ address }) => address === wanted);
 const byId = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 
 /** Strings become text nodes, so users' text is never read as HTML. */
@@ -30,13 +41,17 @@ function showError(error: unknown): void {
   byId("error").textContent = error instanceof Error ? error.message : "The connection failed";
 }
 
-function row({ chat, name = names.get(chat) ?? chat, unread, latest, pinned, muted }: Conversation): HTMLElement {
+const action = (label: string, onclick: () => unknown): HTMLElement => element("button", { onclick }, label);
+
+function row(address: string): HTMLElement {
+  const { name = names.get(address) ?? address, unread, latest, pinned, muted } = summaryOf(address) ?? {};
+  const isOnline = chat.people.contacts.get().some((contact) => contact.address === address && contact.presence !== "offline");
   const button = element(
     "button",
-    { ariaCurrent: String(chat === open?.chat), onclick: () => openChat(chat, name) },
-    element("strong", { className: online.has(chat) ? "online" : "" }, name),
+    { ariaCurrent: String(address === open?.conversation.address), onclick: () => openChat(address, name) },
+    element("strong", { className: isOnline ? "online" : "" }, name),
     element("span", { className: "unread" }, unread ? String(unread) : ""),
-    element("small", {}, latest?.attachment ? "Attachment" : (latest?.text ?? "No messages yet")),
+    element("small", {}, latest?.file ? "Attachment" : (latest?.text ?? "No messages yet")),
   );
   button.classList.toggle("pinned", pinned === true);
   button.classList.toggle("muted", muted === true);
@@ -45,70 +60,88 @@ function row({ chat, name = names.get(chat) ?? chat, unread, latest, pinned, mut
 
 /** Draws the archived conversations, or the others followed by the people who have none. */
 function drawConversations(): void {
-  const listed = conversations.filter(({ archived }) => archived === showsArchive);
-  const isNew = (one: string): boolean => one !== address && conversations.every(({ chat }) => chat !== one);
-  const others = showsArchive ? [] : [...names.keys()].filter(isNew);
-  byId("conversations").replaceChildren(...listed.map(row), ...others.map((chat) => row({ chat, unread: 0 })));
+  const listed = chat.conversations.get()?.filter(({ archived }) => archived === showsArchive) ?? [];
+  const others = showsArchive ? [] : [...names.keys()].filter((address) => address !== chat.address && !summaryOf(address));
+  byId("conversations").replaceChildren(...[...listed.map(({ address }) => address), ...others].map(row));
   byId("archive").textContent = showsArchive ? "Back to the chats" : "Archived chats";
   drawActions();
 }
 
 function drawActions(): void {
-  const current = conversations.find(({ chat }) => chat === open?.chat);
+  const current = summaryOf(open?.conversation.address);
   if (!current) return byId("actions").replaceChildren();
   const { pinned, muted, archived } = current;
-  const action = (label: string, flags: Parameters<Chat["change"]>[1]): HTMLElement =>
-    element("button", { onclick: () => chat.change(current.chat, flags) }, label);
-  const markUnread = action("Mark unread", { read: false });
-  markUnread.addEventListener("click", closeChat);
+  const conversation = chat.conversation(current.address);
+  const closing = [
+    action("Mark unread", () => conversation.set({ markedUnread: true })),
+    action("Delete chat", () => conversation.delete()),
+  ];
+  for (const button of closing) button.addEventListener("click", closeChat);
   byId("actions").replaceChildren(
-    action(pinned ? "Unpin" : "Pin", { pinned: !pinned }),
-    action(muted ? "Unmute" : "Mute", { muted: !muted }),
-    action(archived ? "Unarchive" : "Archive", { archived: !archived }),
-    markUnread,
-    action("Delete chat", { deleted: true }),
+    action(pinned ? "Unpin" : "Pin", () => conversation.set({ pinned: !pinned })),
+    action(muted ? "Unmute" : "Mute", () => conversation.set({ muted: !muted })),
+    action(archived ? "Unarchive" : "Archive", () => conversation.set({ archived: !archived })),
+    ...closing,
   );
 }
 
 function bubble(message: Message): HTMLElement {
-  const { text, attachment, isOwn } = message;
-  const time = message.time.toLocaleTimeString([], { timeStyle: "short" });
-  const heading = element("small", {}, `${names.get(message.sender) ?? message.sender} · ${time} `);
-  if (isOwn) heading.append(element("button", { onclick: () => chat.retract(message) }, "Delete"));
-  const item = element("li", { className: isOwn ? "own" : "" }, heading);
-  const path = backend.filePath(attachment);
-  if (path) {
-    const name = path.split("/").pop() ?? "";
-    const content = /\.(png|jpe?g|gif|webp)$/i.test(name) ? element("img", { src: path, alt: name }) : name;
-    item.append(element("a", { href: path, target: "_blank" }, content));
+  const { sender = "", text, file, isOwn, state, error } = message;
+  const conversation = chat.conversation(message.conversation);
+  const time = new Date(message.time).toLocaleTimeString([], { timeStyle: "short" });
+  const heading = element("small", {}, `${names.get(sender) ?? sender} · ${time} `);
+  if (error) {
+    heading.append(
+      `· ${error.message} `,
+      action("Retry", () => conversation.retry(message)),
+    );
+    heading.append(
+      " ",
+      action("Discard", () => conversation.discard(message)),
+    );
+  } else if (isOwn) {
+    heading.append(
+      `· ${state} `,
+      action("Delete", () => conversation.retract(message)),
+    );
   }
-  if (!path || text !== attachment) item.append(element("p", {}, text));
+
+  const item = element("li", { className: isOwn ? "own" : "" }, heading);
+  const path = backend.filePath(file?.url);
+  if (file && path) {
+    const content = /\.(png|jpe?g|gif|webp)$/i.test(file.name) ? element("img", { src: path, alt: file.name }) : file.name;
+    item.append(element("a", { href: path, target: "_blank" }, content));
+  } else if (file) {
+    item.append(file.url ?? element("progress", { value: file.progress }));
+  }
+  if (text) item.append(element("p", {}, text));
   return item;
 }
 
 function drawMessages(): void {
   if (!open) return;
-  const messages = timeline(open.received);
-  byId("title").textContent = open.name;
-  byId("messages").replaceChildren(...messages.map(bubble));
-  const last = messages.at(-1);
-  if (last && !last.isOwn && last.reference !== open.readUpTo && !document.hidden) {
-    open.readUpTo = last.reference;
-    void chat.markRead(last);
-  }
+  const { messages, hasOlder } = open.timeline.get();
+  const shown = messages.filter(({ retracted }) => !retracted);
+  byId("messages").replaceChildren(...shown.map(bubble));
+  if (hasOlder) byId("messages").prepend(element("li", {}, action("Show older messages", open.timeline.older)));
+  const last = shown.at(-1);
+  if (last && !document.hidden) open.conversation.markRead(last);
 }
 
-async function openChat(selected: string, name: string): Promise<void> {
-  if (conversations.some(({ chat, read }) => chat === selected && !read)) void chat.change(selected, { read: true });
-  const opened = (open = { chat: selected, name, received: [] as Message[] });
+function openChat(address: string, name: string): void {
+  const conversation = chat.conversation(address);
+  if (summaryOf(address)?.markedUnread) void conversation.set({ markedUnread: false });
+  open?.timeline.close();
+  open = { conversation, timeline: conversation.timeline() };
+  open.timeline.subscribe(drawMessages);
+  byId("title").textContent = name;
   byId("composer").hidden = false;
   drawConversations();
-  drawMessages();
-  opened.received.unshift(...(await chat.history(selected)));
   drawMessages();
 }
 
 function closeChat(): void {
+  open?.timeline.close();
   open = undefined;
   byId("title").textContent = "Choose a conversation";
   byId("messages").replaceChildren();
@@ -116,58 +149,34 @@ function closeChat(): void {
   drawConversations();
 }
 
-/** Reloads the conversation list, once for a burst of messages. The server counts what is unread. */
-function refresh(): void {
-  refreshTimer ??= window.setTimeout(async () => {
-    refreshTimer = undefined;
-    conversations = await chat.conversations();
-    drawConversations();
-  }, 200);
-}
-
 async function enablePush(): Promise<void> {
   await navigator.serviceWorker.register("/worker.js");
   const { pushManager } = await navigator.serviceWorker.ready;
-  const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: await chat.pushKey() });
-  await chat.enablePush(browserId, subscription.toJSON());
+  const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: await chat.push.key() });
+  await chat.push.enable(subscription.toJSON());
   localStorage.pushUser = user;
   byId("notify").hidden = true;
 }
 
-function connect(): Chat {
-  return new Chat({
-    service: `${location.origin.replace("http", "ws")}/ws`,
+function connect(address: string): void {
+  chat = createChat({
+    url: `${location.origin.replace("http", "ws")}/ws`,
     address,
-    token: async () => (await backend.logIn(user)).token,
-    onSession() {
-      refresh();
-      if (open) void openChat(open.chat, open.name);
-      if (localStorage.pushUser === user) void enablePush();
-    },
-    onConnection(isConnected) {
-      byId("status").textContent = isConnected ? "Connected" : "Reconnecting…";
-      if (isConnected) byId("error").textContent = "";
-    },
-    onMessage(message) {
-      refresh();
-      if (message.chat !== open?.chat) return;
-      open.received.push(message);
-      drawMessages();
-    },
-    onChange(changed, isDeleted) {
-      if (isDeleted && changed === open?.chat) closeChat();
-      refresh();
-    },
-    onPresence(contact, isOnline) {
-      if (isOnline) online.add(contact);
-      else online.delete(contact);
-      drawConversations();
-    },
-    onError: showError,
+    password: async () => (await backend.logIn(user)).token,
+    store: indexedDbStore(),
+    uploadUrl: (url) => backend.filePath(url) ?? url,
   });
+  chat.status.subscribe(({ state, error }) => {
+    byId("status").textContent = STATUS[state];
+    byId("error").textContent = state === "offline" ? "" : (error?.message ?? "");
+  });
+  chat.conversations.subscribe(drawConversations);
+  chat.people.contacts.subscribe(drawConversations);
+  window.ononline = () => chat.reconnect();
+  if (localStorage.pushUser === user) void enablePush();
 }
 
-function onSubmit(id: string, handle: (data: FormData) => Promise<void>): void {
+function onSubmit(id: string, handle: (data: FormData) => Promise<unknown>): void {
   const form = byId<HTMLFormElement>(id);
   form.onsubmit = (event) => {
     event.preventDefault();
@@ -179,8 +188,9 @@ function onSubmit(id: string, handle: (data: FormData) => Promise<void>): void {
 
 onSubmit("login", async (data) => {
   user = String(data.get("user"));
-  [{ address }, names] = await Promise.all([backend.logIn(user), backend.names(user)]);
-  chat = connect();
+  const { address } = await backend.logIn(user);
+  names = await backend.names(user);
+  connect(address);
   byId("me").textContent = names.get(address) ?? user;
   for (const [other, name] of names) {
     const checkbox = element("input", { type: "checkbox", name: "member", value: other.split("@")[0] });
@@ -190,12 +200,12 @@ onSubmit("login", async (data) => {
   byId("app").hidden = false;
 });
 
-onSubmit("composer", async (data) => open && chat.sendText(open.chat, String(data.get("text"))));
+onSubmit("composer", async (data) => open?.conversation.send({ text: String(data.get("text")) }));
 
 onSubmit("group", async (data) => {
   const group = await backend.createGroup(user, data);
   byId<HTMLDetailsElement>("new-group").open = false;
-  await openChat(group, String(data.get("name")));
+  openChat(group, String(data.get("name")));
 });
 
 byId("archive").onclick = () => {
@@ -206,16 +216,12 @@ byId("archive").onclick = () => {
 byId("attach").onclick = () => byId("file").click();
 byId("file").onchange = async () => {
   const input = byId<HTMLInputElement>("file");
-  const [file, to] = [input.files?.[0], open?.chat];
+  const file = input.files?.[0];
   input.value = "";
-  if (!file || !to) return;
-  const { put, headers, get } = await chat.uploadSlot(file);
-  const response = await fetch(backend.filePath(put) ?? put, { method: "PUT", headers, body: file });
-  if (!response.ok) throw new Error(`The upload failed with status ${response.status}`);
-  await chat.sendAttachment(to, get);
+  if (file) await open?.conversation.send({ file });
 };
 
 byId("notify").onclick = () => Notification.requestPermission().then(enablePush);
-byId("logout").onclick = () => chat.logOut(browserId).finally(() => location.reload());
+byId("logout").onclick = () => chat.logout().finally(() => location.reload());
 document.onvisibilitychange = drawMessages;
 window.onunhandledrejection = (event) => showError(event.reason);
