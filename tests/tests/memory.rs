@@ -316,3 +316,30 @@ async fn a_full_member_sheds_only_resumable_clients_when_another_has_room() -> R
     ensure!(waiting == 48.0, "{waiting} sessions are left");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_room_is_unloaded_while_accounts_are_being_removed() -> Result<()> {
+    let server = Server::start(Kind::Eider, "login.iterations = 4096")?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let mut anna = log_in(&server, "anna").await?.context("refused")?;
+    let join = "<presence to='hall@conference.localhost/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
+    anna.send(join.as_bytes()).await?;
+    anna.until(|node| node.attr("type") == Some("groupchat"))
+        .await?;
+    ensure!(metric(&server, "eider_rooms", &[]).await? == 1.0);
+    drop(anna);
+
+    let token = server.token("cleaner --scope all").await?;
+    let mut number = 0;
+    until_within(TIMEOUT, "the room is unloaded", async || {
+        number += 1;
+        server
+            .add_accounts(&[format!("u{number}")], PASSWORD)
+            .await?;
+        let account = serde_json::json!({ "account": format!("u{number}@localhost") });
+        ensure!(server.api(&token, "user-remove", account).await?.status == 200);
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        Ok(metric(&server, "eider_rooms", &[]).await? == 0.0)
+    })
+    .await
+}

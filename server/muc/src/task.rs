@@ -84,6 +84,13 @@ pub enum Work {
     Close,
 }
 
+impl Work {
+    /// Whether this goes to every loaded room. It is no reason to load one, or to keep one loaded.
+    fn is_for_all_rooms(&self) -> bool {
+        matches!(self, Work::Event(Event::AccountGone(_) | Event::Banned(..)))
+    }
+}
+
 /// An entry in a room's job queue.
 pub struct Job {
     pub work: Work,
@@ -129,6 +136,7 @@ enum Step {
 
 /// Owns one room's state and handles its jobs in order.
 pub struct Task {
+    quiet_since: tokio::time::Instant,
     pub(crate) shared: Arc<Shared>,
     pub(crate) jid: BareJid,
     pub(crate) jobs: mpsc::Receiver<Job>,
@@ -194,6 +202,7 @@ impl Task {
             sessions_to_readmit: HashMap::new(),
             absent_timer_started_at: None,
             loaded_at: Instant::now(),
+            quiet_since: tokio::time::Instant::now(),
             followers: Followers::default(),
             listed_occupants: Arc::default(),
         }
@@ -222,7 +231,12 @@ impl Task {
     }
 
     async fn step(&mut self) -> Step {
-        match self.wait_for_work().await {
+        let reason = self.wait_for_work().await;
+        let is_for_all_rooms =
+            matches!(&reason, WakeReason::Job(job) if job.work.is_for_all_rooms());
+        match reason {
+            WakeReason::Job(_)
+                if is_for_all_rooms && matches!(self.state, RoomState::Unloaded(None)) => {}
             WakeReason::Job(Job {
                 work: Work::Close,
                 done,
@@ -243,6 +257,9 @@ impl Task {
             WakeReason::Idle if self.on_idle().await => return Step::Unload,
             WakeReason::Idle => {}
             WakeReason::Close => return Step::Close(None),
+        }
+        if !is_for_all_rooms {
+            self.quiet_since = tokio::time::Instant::now();
         }
         Step::Continue
     }
@@ -306,7 +323,7 @@ impl Task {
             answer = committed => WakeReason::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(WakeReason::Close, WakeReason::Job),
             () = self.shared.closing.cancelled(), if !is_committing => WakeReason::Close,
-            () = tokio::time::sleep(pause), if !is_committing => WakeReason::Idle,
+            () = tokio::time::sleep_until(self.quiet_since + pause), if !is_committing => WakeReason::Idle,
             Ok(()) = self.config_changes.changed(), if !is_committing => WakeReason::Idle,
         }
     }
