@@ -38,7 +38,7 @@ const RECOVERY_BLOCKED: Kind = Kind {
     id: "cluster-recovery-blocked",
     severity: Severity::Warning,
     symptom: Symptom::Members,
-    what: "automatic recovery could not work now, because {reason}",
+    what: "automatic recovery could not work now: {reason}",
     effect: "if most members are lost, the cluster stays down until you run `eider cluster recover`",
     remedy: "start each host in storage.dsn or remove it there, and check the members' versions with `eider cluster status`",
 };

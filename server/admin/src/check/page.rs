@@ -74,6 +74,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("settings", "fsync=off"),
     ("target", "xmpp.example.org"),
     ("times", "2"),
+    ("token", "backend"),
     ("tries", "40"),
     ("up", "2"),
     ("user", "eider"),
@@ -91,6 +92,14 @@ const HOST_META_FILE: &str = r#"{"links": [...]}"#;
 
 /// Examples that take precedence for one kind: its id, the placeholder and the value.
 const OVERRIDES: &[(&str, &str, &str)] = &[
+    ("alert-active", "name", "token-expiring"),
+    ("alert-active", "remedy", "Give its program a new token"),
+    ("alert-active", "since", "2030-01-01"),
+    (
+        "alert-active",
+        "summary",
+        "The API token backend expires soon",
+    ),
     ("authority-unreachable", "authority", CA),
     (
         "certificate-directory-unreadable",
@@ -267,7 +276,7 @@ mod tests {
     use super::*;
 
     /// The words in capitals that may appear outside code spans. Any other is probably a placeholder.
-    const ACRONYMS: &str = "AAAA CA CAA CN CORS CPU DNS ECDSA HTTP IP NAT PLAIN RSA SCRAM SHA SRV TCP TLS TURN UDP URL XEP XMPP";
+    const ACRONYMS: &str = "AAAA API CA CAA CN CORS CPU DNS ECDSA HTTP IP NAT PLAIN RSA SCRAM SHA SRV TCP TLS TURN UDP URL XEP XMPP";
 
     /// Why an entry does not read as plain sentences, if it does not.
     fn flaw(entry: &str) -> Option<String> {
