@@ -76,7 +76,7 @@ async fn deployment(
     let deadline = Duration::from_secs(options.crowd_deadline);
     let row = |what: &str| Row::new(format!("{name}, {what}"), kind.name());
 
-    let target = Distant::start(run.site, kind, servers, accounts + chat::ACCOUNTS).await?;
+    let target = Distant::start(run.site, kind, servers, accounts + chat::ACCOUNTS, "").await?;
     timeout(SETUP_TIMEOUT, app::populate(target.clients(0), accounts)).await??;
     let chat = Chat::start(&target, accounts, deadline).await?;
     let pooled = target.gauge("eider_pool_max").await?.context("no pools")?;

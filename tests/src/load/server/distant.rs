@@ -31,7 +31,13 @@ pub struct Distant {
 
 impl Distant {
     /// Starts `count` servers with so many accounts, whose rosters are those that [`crate::load::app`] expects.
-    pub async fn start(site: &Site, kind: Kind, count: u8, accounts: u32) -> Result<Self> {
+    pub async fn start(
+        site: &Site,
+        kind: Kind,
+        count: u8,
+        accounts: u32,
+        options: &str,
+    ) -> Result<Self> {
         ensure!(!kind.is_rival(), "this scenario measures only Eider");
         let binary = match kind {
             Kind::Other => &site.other,
@@ -63,7 +69,7 @@ impl Distant {
             &format!(":{}/", database.port),
             &format!(":{}/", proxy.port),
         );
-        let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{delayed}'");
+        let storage = format!("{options}\n[storage]\nengine = 'postgres'\ndsn = '{delayed}'");
         for server in &servers {
             server.use_binary(binary);
             server.change_config(&storage)?;
