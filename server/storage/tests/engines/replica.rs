@@ -16,7 +16,7 @@ async fn page(s: &Arc<dyn Storage>, standby: &Postgres, owner: AccountId) -> (Ve
     // This is the last statement of every page.
     let last_replica_read = || {
         let sql = "SELECT max(query_start) FROM pg_stat_activity
-                   WHERE application_name = 'eider' AND query LIKE 'SELECT 1 FROM archive_placement%'";
+                   WHERE application_name = 'eider' AND query LIKE '%FROM archive_placement%'";
         standby.sql("eider", sql).expect("the standby answers")
     };
     let before = last_replica_read();

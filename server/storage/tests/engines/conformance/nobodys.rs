@@ -153,6 +153,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("meta_init", "internal"),
     ("meta_set", "internal"),
     ("ping", "internal"),
+    ("obstacle", "internal"),
     ("describe", "internal"),
     ("release", "internal"),
     ("try_maintenance_lock", "internal"),
