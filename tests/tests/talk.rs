@@ -66,9 +66,9 @@ fn a_written_message_costs_a_cluster_a_limited_number_of_operations() -> Result<
     let rows = talk(&[traffic, "--talk-setups=cluster --without-baseline"])?;
     check_arrivals(&rows, EIDER)?;
     for (counter, limit) in [
-        ("wake-ups", 80.0),
+        ("wake-ups", 70.0),
         ("member writes", 30.0),
-        ("statements", 7.0),
+        ("statements", 5.5),
     ] {
         let count = value(&rows, EIDER, counter)?;
         ensure!(
