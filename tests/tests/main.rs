@@ -43,6 +43,7 @@ mod oidc;
 mod operators;
 mod overload;
 mod pages;
+mod password_file;
 mod postgres_upgrade;
 mod proxies;
 mod pubsub;

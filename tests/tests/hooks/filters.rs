@@ -188,3 +188,35 @@ async fn every_way_of_registration_is_filtered() -> Result<()> {
     }
     run(&server, "user show carl@localhost", "").await.map(drop)
 }
+
+#[tokio::test]
+async fn an_optional_filter_that_hangs_is_skipped() -> Result<()> {
+    let mut hook = Webhook::start().await?;
+    let options = "filters = ['message']\non_failure = 'allow'";
+    let section = hook.section("gate", options);
+    let server = start(&section.replace("timeout_ms = 60000", "timeout_ms = 500")).await?;
+    let mut anna = online(&server, "anna").await?;
+    let mut bert = online(&server, "bert").await?;
+
+    let mut unanswered = Vec::new();
+    let holding = async {
+        while let Ok(call) = hook.call().await {
+            unanswered.push(call);
+        }
+    };
+    let chatting = async {
+        for number in 0..30 {
+            say(&mut anna, "bert@localhost", &format!("m{number}")).await?;
+        }
+        for number in 0..30 {
+            ensure!(message(&mut bert).await?.attr("id") == Some(&*format!("m{number}")));
+        }
+        Ok(())
+    };
+    tokio::select! {
+        () = holding => anyhow::bail!("the messages did not arrive"),
+        arrived = chatting => arrived?,
+    }
+    ensure!(unanswered.len() < 20, "{} calls", unanswered.len());
+    Ok(())
+}
