@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Group } from "../../web/client/src/groups/group.js";
+import { Signal } from "../../web/client/src/live.js";
+import { Archive } from "../../web/client/src/messages/archive.js";
 import { fold } from "../../web/client/src/messages/fold.js";
 import { readRecord, unwrap } from "../../web/client/src/messages/record.js";
 import { parse } from "../../web/client/vendor/xmpp.js";
@@ -102,6 +104,66 @@ test("tombstones look like the live retraction, which nothing undoes", () => {
     live.map(({ text, reactions }) => [text, reactions]),
     [["", []]],
   );
+});
+
+test("a retraction covers all versions, whichever id of whichever version it names", () => {
+  const inGroup = (id, content) => occupant("Bert", "b", id, content);
+  const versions = (sender) =>
+    [body("a"), edit(0, "b"), edit("o1", "c")].map((content, id) => sender(id, content).replace("sid:0' id='", "$&o"));
+  for (const n of [0, 1, 2]) {
+    for (const id of [n, `o${n}`]) assert.deepEqual(texts(...versions(bert), bert(3, retract(id))), [""]);
+    for (const id of [n, `o${n}`, `s${n}`]) {
+      assert.deepEqual(texts(...versions(inGroup), inGroup(3, retract(id))), [""]);
+      assert.deepEqual(texts(...versions(inGroup), occupant("Eve", "e", 3, retract(id))), ["c"]);
+    }
+    assert.deepEqual(texts(...versions(inGroup), occupant("", "", 3, retract(`s${n}`, MODERATED))), [""]);
+  }
+});
+
+test("a reused id means the newest earlier message", () => {
+  const [a, b, c] = ["a", "b", "c"].map((text) => bert(text, body(text)).replace(`id='${text}'`, "id='1'"));
+  assert.deepEqual(texts(a, b, bert(2, retract(1)), c), ["a", "", "c"]);
+  assert.deepEqual(texts(bert(2, retract(1)), c), ["c"]);
+  assert.deepEqual(texts(bert(2, retract("c")), c), [""]);
+  assert.equal(folded(a, anna(2, react(1, "👍")), b)[0].reactions.length, 1);
+  assert.equal(folded(a, anna(2, `${body("yes")}<reply xmlns='urn:xmpp:reply:0' id='1'/>`), b)[1].replyTo.text, "a");
+});
+
+test("the tombstone of an edit remains a version of its message", () => {
+  const tombstone = "<retracted xmlns='urn:xmpp:message-retract:1' id='3'/>";
+  assert.deepEqual(texts(bert(1, tombstone), bert(2, tombstone), bert(3, retract(1)), bert(4, edit(2, "again"))), [""]);
+});
+
+/** A remote group's archive that answers each query with the same row, and the user's other group. */
+function remoteArchive(id, stanza) {
+  const remote = "room@remote.example";
+  const info = { features: ["urn:xmpp:occupant-id:0"] };
+  const all = [ROOM, remote].map((address) => Object.assign(new Group({ account }, undefined, address), { info }));
+  const groups = { account, find: (address) => all.find((group) => group.address === address) };
+  const received = new Signal();
+  let queries = 0;
+  async function request(_type, { attrs }) {
+    assert.ok(++queries < 10, "the paging does not end");
+    const result = `<result xmlns='urn:xmpp:mam:2' queryid='${attrs.queryid}' id='${id}'>
+      <forwarded>${stanza}</forwarded></result>`;
+    received.emit(parse(`<message from='${remote}'>${result}</message>`));
+  }
+  return { groups, archive: new Archive({ account, received, request }, groups, remote) };
+}
+
+test("a group's archive cannot say who is behind another group's occupant", async () => {
+  const claim = `<x xmlns='http://jabber.org/protocol/muc#user'><item jid='${account}'/></x>`;
+  const { groups, archive } = remoteArchive("1", occupant("Eve", "e", 1, body("a") + claim));
+  assert.equal((await archive.page({})).rows[0].record, undefined);
+  const [{ sender, isOwn }] = fold([readRecord(parse(occupant("Eve", "e", 2, body("b"))), groups)]);
+  assert.deepEqual([sender, isOwn], [undefined, false]);
+});
+
+test("an archive that repeats its page is not read forever", async () => {
+  for (const id of ["1", ""]) {
+    const reading = remoteArchive(id, "").archive.backTo(() => false);
+    await assert.rejects(reading, { code: "unsupported" });
+  }
 });
 
 test("a person's reactions replace the earlier ones", () => {

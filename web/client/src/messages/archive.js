@@ -1,7 +1,7 @@
 // Queries the archives of the account and of groups (XEP-0313).
 
 import { xml } from '../../vendor/xmpp.js';
-import { expectReturn, ignoreRefusal } from '../errors.js';
+import { ChatError, expectReturn, ignoreRefusal } from '../errors.js';
 import * as ns from '../protocol/ns.js';
 import { form, isTrue } from '../protocol/xml.js';
 import { readRecord } from './record.js';
@@ -82,8 +82,13 @@ export class Archive {
             xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
         ).catch(expectReturn);
 
+        // Reading a row teaches its group who is behind an occupant id, so a group's archive must not reach other groups.
+        /** @type {Reader} */
+        const reader = group
+            ? { account: this.#groups.account, find: (address) => (address === group.address ? group : undefined) }
+            : this.#groups;
         const rows = results
-            .map((result) => readRow(result, this.#groups))
+            .map((result) => readRow(result, reader))
             .map(({ id, record }) => {
                 // A remote group must not put messages into other conversations.
                 const belongs = record?.isGroup === Boolean(group) && (!this.#address || record.conversation === this.#address);
@@ -102,12 +107,14 @@ export class Archive {
         /** @type {Row[]} */
         let rows = [];
         for (let max = 4; ; max = Math.min(max * 5, 250)) {
-            const page = await this.page({ before: rows[0]?.id ?? '', max });
+            const before = rows[0]?.id ?? '';
+            const page = await this.page({ before, max });
             const position = page.rows.map(isWanted).lastIndexOf(true);
             rows = [...page.rows.slice(Math.max(position, 0)), ...rows];
             if (position >= 0 || page.isComplete || rows.length >= rowsMax) {
                 return { rows, isFound: position >= 0, isComplete: page.isComplete };
             }
+            if (rows[0].id === before) throw new ChatError('unsupported', 'The archive does not support paging.');
         }
     }
 

@@ -12,6 +12,7 @@ import { OWN, ROOM } from './record.js';
  * @property {number} position
  * @property {import('./record.js').Content} [content]
  * @property {Map<string, {name: string, emojis: string[]}>} [reactions] By author.
+ * @property {MessageRecord} [replyEdit] The last edit that says what the message replies to.
  * @property {boolean} [isEdited]
  * @property {Message['retracted']} [retracted]
  * @property {Message['state']} state
@@ -36,6 +37,7 @@ export function fold(records, { hasOlder = false } = {}) {
     const unique = withoutCopies(records);
     const index = new Index();
     for (const record of unique) {
+        index.rememberTarget(record);
         if (record.kind === 'message') addMessage(index, record, hasOlder);
         if (record.kind === 'tombstone') addTombstone(index, record);
     }
@@ -79,8 +81,10 @@ function withoutCopies(records) {
 class Index {
     /** @type {Item[]} */
     items = [];
-    /** The retractions whose tombstones have been seen. @type {Set<string>} */
-    retractions = new Set();
+    /** By author and retraction. @type {Map<string, Item>} */
+    tombstones = new Map();
+    /** @type {Map<MessageRecord, Item | undefined>} */
+    #earlierTargets = new Map();
     /** @type {Map<string, Item>} */
     #byStanzaId = new Map();
     /** By author, and then by id. @type {Map<string, Map<string, Item>>} */
@@ -110,11 +114,38 @@ class Index {
     }
 
     /**
+     * Some clients reuse ids. As on the server, an id means the newest earlier message that has it.
+     * @param {MessageRecord} record
+     */
+    rememberTarget(record) {
+        if (record.kind === 'retraction') this.#earlierTargets.set(record, this.#findRetracted(record));
+        if (record.kind === 'reactions') this.#earlierTargets.set(record, this.referredToBy(record, record.target));
+        if (record.kind === 'message' && record.content.reply) {
+            this.#earlierTargets.set(record, this.referredToBy(record, record.content.reply.id));
+        }
+    }
+
+    /** Only a unique id can name a later message. @param {MessageRecord & {kind: 'retraction'}} record */
+    retractedBy(record) {
+        const earlier = this.#earlierTargets.get(record);
+        if (earlier) return earlier;
+        const later = this.#findRetracted(record);
+        return [later?.record.ids.origin, later?.record.ids.stanza].includes(record.target) ? later : undefined;
+    }
+
+    /** In a group, some clients name their own id instead of the stanza-id. @param {MessageRecord & {target: string}} record */
+    #findRetracted({ isGroup, author, target }) {
+        return (isGroup ? this.#byStanzaId.get(target) : undefined) ?? this.sentBy(author, target);
+    }
+
+    /**
      * XEP-0444 §4.2. The user's own ids come first, because a contact can copy them.
      * @param {MessageRecord} record
      * @param {string} id
      */
     referredToBy(record, id) {
+        const earlier = this.#earlierTargets.get(record);
+        if (earlier) return earlier;
         return record.isGroup ? this.#byStanzaId.get(id) : (this.sentBy(OWN, id) ?? this.sentBy('peer', id));
     }
 }
@@ -137,6 +168,7 @@ function addMessage(index, record, hasOlder) {
     const original = index.sentBy(author, target);
     if (original && !noteFailure(original, record)) {
         original.content = { ...content, reply: content.reply ?? original.content?.reply };
+        if (content.reply) original.replyEdit = record;
         original.isEdited = true;
         index.addVersion(original, record);
     } else if (!original && !hasOlder) {
@@ -151,9 +183,9 @@ function addMessage(index, record, hasOlder) {
  */
 function addTombstone(index, record) {
     const retraction = `${record.author} ${record.retraction}`;
-    if (record.retraction && index.retractions.has(retraction)) return;
-    index.retractions.add(retraction);
-    index.add(record, { retracted: record.retracted });
+    const original = record.retraction && index.tombstones.get(retraction);
+    if (original) index.addVersion(original, record);
+    else index.tombstones.set(retraction, index.add(record, { retracted: record.retracted }));
 }
 
 /**
@@ -162,7 +194,7 @@ function addTombstone(index, record) {
  * @param {MessageRecord & {kind: 'retraction'}} record
  */
 function retract(index, record) {
-    const item = record.isGroup ? index.referredToBy(record, record.target) : index.sentBy(record.author, record.target);
+    const item = index.retractedBy(record);
     if (!item || record.isUnverified || noteFailure(item, record)) return;
     if (record.author === ROOM) item.retracted ??= { by: 'moderator', reason: record.reason };
     else if (record.author === item.record.author) item.retracted ??= { by: 'sender' };
@@ -200,7 +232,7 @@ function toMessage(item, index, isRead) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
     const { text = '', elements = [], file, unsupported, reply } = visibleContent(item) ?? {};
-    const original = reply && index.referredToBy(record, reply.id);
+    const original = reply && index.referredToBy(item.replyEdit ?? record, reply.id);
     const isOwn = record.author === OWN;
     return {
         key: keyOf(record),
