@@ -6,7 +6,7 @@ import { describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileStore } from "../../web/client/src/stores/file.js";
 import { archivedTexts, deviceOf, equals, library, people, plainSession } from "./support/devices.js";
-import { Eider, PASSWORD, scratch } from "./support/servers.js";
+import { Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
 
 const server = await new Eider().start();
 const NO_ARCHIVE = { name: "prefs", attrs: { xmlns: "urn:xmpp:mam:2", default: "never" } };
@@ -62,6 +62,33 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     await anna.drained();
     assert.equal((await anna.sees(bert, "one")).state, "sent");
     assert.equal(copiesSent(anna, "one"), 1);
+  });
+
+  test("a first message is not sent again if the archive refuses the check", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const refuse = (name, frame, error) =>
+      queueMicrotask(() => anna.receive(`<${name} type='error' ${frame.match(/ id="[^"]+"/)[0]}>${error}</${name}>`));
+    let copies = 0;
+    anna.intercept = (frame) => {
+      if (frame.includes("queryid=")) refuse("iq", frame, "<error type='auth'><forbidden/></error>");
+      if (frame.includes("<body>one<") && ++copies === 1) {
+        refuse("message", frame, "<error type='wait'><remote-server-timeout/></error>");
+      }
+    };
+    await anna.with(bert).send({ text: "one" });
+    await eventually(() => assert.notEqual(anna.chat.unsent.get()[0]?.state, "queued"));
+    assert.deepEqual([copies, anna.chat.unsent.get()[0]?.state], [1, "unconfirmed"]);
+  });
+
+  test("wrong arguments are refused before they enter the outbox", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const message = await anna.say(anna, "one");
+    const invisible = { elements: [{ name: "json", attrs: { xmlns: "urn:xmpp:json:0" } }] };
+    for (const content of [invisible, { file: "a.txt" }, { file: Buffer.from("a") }, { file: new Blob(["a"]) }]) {
+      await assert.rejects(anna.with(anna).send(content), { code: "invalid" });
+    }
+    await assert.rejects(anna.with(anna).edit(message, { text: "two" }), { code: "invalid" });
+    await assert.rejects(anna.with(anna).react(message, "👍🏽"), { code: "invalid" });
   });
 
   test("slow mode delays messages without changing their order", async (t) => {

@@ -41,6 +41,7 @@ export class Conversation {
     /** @param {api.Content} content */
     async send({ text, file, replyTo, elements }) {
         if (text !== undefined && typeof text !== 'string') throw invalid('The text must be a string.');
+        if (file && !(file.name && typeof file.arrayBuffer === 'function')) throw invalid('The file must be a File with a name.');
         if (!text && !file && !elements?.length) throw invalid('A message needs a text, a file or elements.');
         const reply = replyTo && {
             id: this.#reference(replyTo),
@@ -56,6 +57,7 @@ export class Conversation {
         if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url)) {
             throw invalid('This message cannot be edited.');
         }
+        if (typeof text !== 'string') throw invalid('The text must be a string.');
         if (!text && !file) throw invalid('A message needs a text.');
         // XEP-0308 §4: an edit replaces the whole content.
         const reply = message.replyTo && { id: message.replyTo.id, text: quote(message.replyTo.text) };
@@ -64,6 +66,9 @@ export class Conversation {
 
     /** @param {api.Message} message @param {readonly string[]} emojis */
     async react(message, emojis) {
+        if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== 'string')) {
+            throw invalid('The reactions must be an array of strings.');
+        }
         await this.#queue({ changes: message.key, reactions: { id: this.#reference(message), emojis: [...new Set(emojis)] } });
     }
 

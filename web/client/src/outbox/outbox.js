@@ -1,5 +1,6 @@
 // The stored queue of messages and changes, which all tabs share. sender.js works it off.
 
+import { invalid } from '../errors.js';
 import { Signal } from '../live.js';
 import { keyOf } from '../messages/fold.js';
 import { OWN, readPayload } from '../messages/record.js';
@@ -79,7 +80,9 @@ export class Outbox {
             file: file && { name: file.name, type: file.type },
         };
         // This throws if the app's elements are invalid.
-        compose(entry, entry.isGroup);
+        const { kind } = this.recordOf(entry);
+        // No timeline would show such a message, or its failure.
+        if (!entry.changes && kind !== 'message') throw invalid('The elements need a namespace of your own.');
 
         if (file) await this.#storage.setFile(entry.id, new Uint8Array(await file.arrayBuffer()));
         await this.entries.update((entries) => [...entries, entry]);

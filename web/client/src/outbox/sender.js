@@ -157,13 +157,13 @@ export class Sender {
      * @param {Attempt} attempt
      */
     async #wasStored(archive, entry, { anchor, time }) {
-        const { record, hasAnchor } = await lookUp(archive, entry);
+        const { record, hasAnchor, isReadable } = await lookUp(archive, entry);
         if (record) {
             await this.#finish(entry, record);
             return true;
         }
         const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
-        if (isComplete && (await archive.isKept(this.#parts.contacts.has(entry.to)))) return false;
+        if (isReadable && isComplete && (await archive.isKept(this.#parts.contacts.has(entry.to)))) return false;
         throw unconfirmed();
     }
 
@@ -233,7 +233,7 @@ async function lookUp(archive, { id, attempt }) {
     /** @param {import('../messages/archive.js').Row} row */
     const isEntry = ({ record }) => (record?.isGroup || record?.author === OWN) && (record.ids.origin ?? record.ids.id) === id;
     const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(ignoreRefusal);
-    return { record: result?.rows.find(isEntry)?.record, hasAnchor: result?.isFound };
+    return { record: result?.rows.find(isEntry)?.record, hasAnchor: result?.isFound, isReadable: Boolean(result) };
 }
 
 const unconfirmed = () => new ChatError('unconfirmed', 'The archive cannot tell whether the message has arrived.');
