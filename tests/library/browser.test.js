@@ -25,7 +25,7 @@ async function load({ page, proxy }, password) {
   await page.evaluate(
     async (options, peer, port) => {
       const { createChat, indexedDbStore } = await import("/index.js");
-      const uploadUrl = (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${port}`);
+      const rewriteUploadUrl = (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${port}`);
       // From a message with "unanswered" on, the page hears nothing more on that connection.
       class Socket extends WebSocket {
         send(frame) {
@@ -33,7 +33,7 @@ async function load({ page, proxy }, password) {
           super.send(frame);
         }
       }
-      window.chat = createChat({ ...options, store: indexedDbStore(), uploadUrl, WebSocket: Socket });
+      window.chat = createChat({ ...options, store: indexedDbStore(), rewriteUploadUrl, WebSocket: Socket });
       window.conversation = chat.conversation(peer);
       window.timeline = conversation.timeline();
     },

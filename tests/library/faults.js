@@ -83,7 +83,7 @@ const ACTIONS = {
   async react(device, peer) {
     const emojis = pick([[], ["👍"], ["👍", "🎉"]]);
     const message = recent(device, peer, () => true);
-    if (message) await device.with(peer).react(message, emojis);
+    if (message) await device.with(peer).setReactions(message, emojis);
   },
   read(device, peer) {
     const message = recent(device, peer, () => true);
@@ -182,7 +182,7 @@ async function screen(device) {
   const timelines = [];
   for (const peer of peersOf(device)) {
     const timeline = device.timeline(peer);
-    while (timeline.get().hasOlder) await timeline.older();
+    while (timeline.get().hasOlder) await timeline.loadOlder();
     assert.ok(!timeline.get().isLoading && timeline.get().messages.length > 0);
     timelines.push(timeline.get());
   }

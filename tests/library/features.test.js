@@ -34,7 +34,7 @@ describe("the API", { concurrency: 3 }, () => {
     const laptop = await deviceOf(t, anna);
     await bert.say(anna, "old");
     await anna.say(anna, "note to self");
-    await anna.with(bert).set({ pinned: true, muted: true, archived: true, markedUnread: true });
+    await anna.with(bert).setFlags({ pinned: true, muted: true, archived: true, markedUnread: true });
     await eventually(() =>
       ["pinned", "muted", "archived", "markedUnread"].every((flag) => laptop.chat.conversations.get()[0][flag]),
     );
@@ -82,7 +82,7 @@ describe("the API", { concurrency: 3 }, () => {
     const shown = timeline.get().messages.find(({ key }) => key === found.key);
     assert.ok(shown && timeline.get().hasOlder && timeline.get().hasNewer);
     await anna.say(bert, "live");
-    await Promise.all([timeline.older(), timeline.newer(), timeline.older()]);
+    await Promise.all([timeline.loadOlder(), timeline.loadNewer(), timeline.loadOlder()]);
     assert.deepEqual(
       timeline.get().messages.map(({ text }) => text),
       [...texts, "live"],
@@ -165,7 +165,7 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.sees(`${group}/Same 2`, "psst");
     await equals(() => anna.summary(`${group}/Same 2`).unread, 1);
 
-    await bert.with(group).set({ muted: true, pinned: true });
+    await bert.with(group).setFlags({ muted: true, pinned: true });
     const laptop = await deviceOf(t, bert);
     await equals(() => [laptop.summary(group).muted, laptop.summary(group).pinned], [true, true]);
   });
@@ -202,9 +202,9 @@ describe("the API", { concurrency: 3 }, () => {
   test("a pubsub node stays current across a reconnection", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const publish = (id) => anna.chat.pubsub.publish("orders", order(id), { id });
-    await assert.rejects(bert.chat.pubsub.subscribe("orders"), { code: "item-not-found" });
+    await assert.rejects(bert.chat.pubsub.open("orders"), { code: "item-not-found" });
     await publish("1");
-    const orders = await bert.chat.pubsub.subscribe("orders");
+    const orders = await bert.chat.pubsub.open("orders");
     await publish("2");
     await equals(() => orders.get().length, 2);
     bert.proxy.cut();

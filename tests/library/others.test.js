@@ -52,7 +52,7 @@ async function converse(anna, peer) {
   assert.equal((await anna.sees(peer, "REPLY")).replyTo.key, reply.key);
   await conversation.edit(hers, "edited");
   await equals(() => anna.texts(peer), ["edited", "EDITED", "reply", "REPLY"]);
-  await conversation.react(his, ["👍"]);
+  await conversation.setReactions(his, ["👍"]);
   await equals(() => anna.messages(peer)[0].reactions.map(({ emoji, isOwn }) => [emoji, isOwn]), [["👍", false]]);
   await conversation.retract(hers);
   await equals(() => anna.messages(peer).map(({ retracted }) => retracted?.by), ["sender", "sender", undefined, undefined]);

@@ -88,7 +88,7 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
       await assert.rejects(anna.with(anna).send(content), { code: "invalid" });
     }
     await assert.rejects(anna.with(anna).edit(message, { text: "two" }), { code: "invalid" });
-    await assert.rejects(anna.with(anna).react(message, "👍🏽"), { code: "invalid" });
+    await assert.rejects(anna.with(anna).setReactions(message, "👍🏽"), { code: "invalid" });
   });
 
   test("slow mode delays messages without changing their order", async (t) => {

@@ -20,7 +20,7 @@ export interface Options {
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
     /** Changes the URL to which a file is uploaded, for example to that of a proxy. */
-    uploadUrl?(url: string): string;
+    rewriteUploadUrl?(url: string): string;
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
 }
@@ -54,7 +54,7 @@ export interface Chat {
     readonly address: string;
     readonly status: Live<Status>;
     /** The pinned ones first, and otherwise the newest. It is undefined until the first list has arrived. */
-    readonly conversations: Live<readonly Summary[] | undefined>;
+    readonly conversations: Live<readonly ConversationSummary[] | undefined>;
     /** The messages and changes in this device's outbox, including failed ones. */
     readonly unsent: Live<readonly { conversation: string; state: Message['state']; error?: Reason }[]>;
     /** Returns the same object for the same address, and makes no request. */
@@ -87,7 +87,7 @@ export interface Flags {
     markedUnread: boolean;
 }
 
-export interface Summary extends Flags {
+export interface ConversationSummary extends Flags {
     address: string;
     name?: string;
     isGroup: boolean;
@@ -116,7 +116,7 @@ export interface Conversation {
     send(content: Content): Promise<string>;
     edit(message: Message, text: string): Promise<void>;
     /** Replaces all of the user's reactions to the message. */
-    react(message: Message, emojis: readonly string[]): Promise<void>;
+    setReactions(message: Message, emojis: readonly string[]): Promise<void>;
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. */
     retry(message: Message): Promise<void>;
@@ -125,7 +125,7 @@ export interface Conversation {
 
     /** Marks everything up to this message as read, on all devices. A contact learns that, but a group does not. */
     markRead(message: Message): void;
-    set(flags: Partial<Flags>): Promise<void>;
+    setFlags(flags: Partial<Flags>): Promise<void>;
     /** Hides the history from this user, permanently. */
     delete(): Promise<void>;
 
@@ -149,8 +149,8 @@ export interface TimelineState {
 }
 
 export interface Timeline extends Live<TimelineState> {
-    older(): Promise<void>;
-    newer(): Promise<void>;
+    loadOlder(): Promise<void>;
+    loadNewer(): Promise<void>;
     close(): void;
 }
 
@@ -260,7 +260,7 @@ export interface Push {
     disable(): Promise<void>;
 }
 
-export interface Item {
+export interface PubsubItem {
     id: string;
     payload?: XmlElement;
 }
@@ -270,7 +270,7 @@ export interface Pubsub {
     /** Returns the item's id. A missing node is created. */
     publish(node: string, payload: XmlElement, options?: { id?: string; service?: string }): Promise<string>;
     /** The node's newest 100 items, the oldest first. They are read again after a reconnection. */
-    subscribe(node: string, options?: { service?: string }): Promise<Live<readonly Item[]> & { close(): Promise<void> }>;
+    open(node: string, options?: { service?: string }): Promise<Live<readonly PubsubItem[]> & { close(): Promise<void> }>;
 }
 
 export interface XmlElement {

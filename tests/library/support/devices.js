@@ -62,7 +62,7 @@ export class Device {
         get: async (key) => stored.get(key),
         update: async (key, change) => void stored.set(key, change(stored.get(key))),
       },
-      uploadUrl: (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${this.server.port}`),
+      rewriteUploadUrl: (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${this.server.port}`),
       ...options,
     });
   }

@@ -65,7 +65,7 @@ export class Conversation {
     }
 
     /** @param {api.Message} message @param {readonly string[]} emojis */
-    async react(message, emojis) {
+    async setReactions(message, emojis) {
         if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== 'string')) {
             throw invalid('The reactions must be an array of strings.');
         }
@@ -103,7 +103,7 @@ export class Conversation {
     }
 
     /** @param {Partial<api.Flags>} flags */
-    async set(flags) {
+    async setFlags(flags) {
         await this.#parts.session.request('set', changeRequest(this.address, { ...flags, deleted: undefined }));
     }
 

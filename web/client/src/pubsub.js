@@ -39,11 +39,11 @@ export class Pubsub {
     }
 
     /** @param {string} node @param {{service?: string}} options */
-    async subscribe(node, { service } = {}) {
+    async open(node, { service } = {}) {
         const session = this.#session;
         const to = await this.#service(service);
         const view = { to, node };
-        const items = new Value(/** @type {api.Item[]} */ ([]));
+        const items = new Value(/** @type {api.PubsubItem[]} */ ([]));
         /** The changes since the items were requested. @type {Element[] | undefined} */
         let meanwhile;
         /** @param {Connection} connection */
@@ -91,7 +91,7 @@ export class Pubsub {
     }
 }
 
-/** @param {api.Item[]} items @param {Element} change @returns {api.Item[]} */
+/** @param {api.PubsubItem[]} items @param {Element} change @returns {api.PubsubItem[]} */
 function applyChange(items, change) {
     if (change.is('purge') || change.is('delete')) return [];
     const { id = '' } = change.attrs;

@@ -2,10 +2,10 @@
 import {
   type Chat,
   type Conversation,
+  type ConversationSummary,
   createChat,
   indexedDbStore,
   type Message,
-  type Summary,
   type Timeline,
 } from "eider-client";
 import * as backend from "./backend.ts";
@@ -23,7 +23,8 @@ let names = new Map<string, string>();
 let showsArchive = false;
 let open: { conversation: Conversation; timeline: Timeline } | undefined;
 
-const summaryOf = (wanted?: string): Summary | undefined => chat.conversations.get()?.find(({ address }) => address === wanted);
+const summaryOf = (wanted?: string): ConversationSummary | undefined =>
+  chat.conversations.get()?.find(({ address }) => address === wanted);
 const byId = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 
 /** Strings become text nodes, so users' text is never read as HTML. */
@@ -73,14 +74,14 @@ function drawActions(): void {
   const { pinned, muted, archived } = current;
   const conversation = chat.conversation(current.address);
   const closing = [
-    action("Mark unread", () => conversation.set({ markedUnread: true })),
+    action("Mark unread", () => conversation.setFlags({ markedUnread: true })),
     action("Delete chat", () => conversation.delete()),
   ];
   for (const button of closing) button.addEventListener("click", closeChat);
   byId("actions").replaceChildren(
-    action(pinned ? "Unpin" : "Pin", () => conversation.set({ pinned: !pinned })),
-    action(muted ? "Unmute" : "Mute", () => conversation.set({ muted: !muted })),
-    action(archived ? "Unarchive" : "Archive", () => conversation.set({ archived: !archived })),
+    action(pinned ? "Unpin" : "Pin", () => conversation.setFlags({ pinned: !pinned })),
+    action(muted ? "Unmute" : "Mute", () => conversation.setFlags({ muted: !muted })),
+    action(archived ? "Unarchive" : "Archive", () => conversation.setFlags({ archived: !archived })),
     ...closing,
   );
 }
@@ -123,14 +124,14 @@ function drawMessages(): void {
   const { messages, hasOlder } = open.timeline.get();
   const shown = messages.filter(({ retracted }) => !retracted);
   byId("messages").replaceChildren(...shown.map(bubble));
-  if (hasOlder) byId("messages").prepend(element("li", {}, action("Show older messages", open.timeline.older)));
+  if (hasOlder) byId("messages").prepend(element("li", {}, action("Show older messages", open.timeline.loadOlder)));
   const last = shown.at(-1);
   if (last && !document.hidden) open.conversation.markRead(last);
 }
 
 function openChat(address: string, name: string): void {
   const conversation = chat.conversation(address);
-  if (summaryOf(address)?.markedUnread) void conversation.set({ markedUnread: false });
+  if (summaryOf(address)?.markedUnread) void conversation.setFlags({ markedUnread: false });
   open?.timeline.close();
   open = { conversation, timeline: conversation.timeline() };
   open.timeline.subscribe(drawMessages);
@@ -164,7 +165,7 @@ function connect(address: string): void {
     address,
     password: async () => (await backend.logIn(user)).token,
     store: indexedDbStore(),
-    uploadUrl: (url) => backend.filePath(url) ?? url,
+    rewriteUploadUrl: (url) => backend.filePath(url) ?? url,
   });
   chat.status.subscribe(({ state, error }) => {
     byId("status").textContent = STATUS[state];

@@ -7,7 +7,7 @@ import { fold } from '../messages/fold.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 
-/** @import { Flags, Summary } from '../../api.js' */
+/** @import { Flags, ConversationSummary } from '../../api.js' */
 /** @import { Element } from '../../vendor/xmpp.js' */
 
 /** The flags that a `<conversation/>` names. @param {Element | undefined} state */
@@ -39,7 +39,7 @@ export async function readMuted(connection) {
  * @param {import('../groups/groups.js').Groups} groups
  */
 export async function readInbox(connection, groups) {
-    /** @type {Map<string, Partial<Summary>>} */
+    /** @type {Map<string, Partial<ConversationSummary>>} */
     const entries = new Map();
     for (let after = ''; ;) {
         const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, '500'), after && xml('after', {}, after));

@@ -11,18 +11,18 @@ import { Job } from '../tasks.js';
 import { readFlags, readInbox, readMuted } from './inbox.js';
 import { Unlisted, UNREAD_MAX } from './unlisted.js';
 
-/** @import { Flags, Summary } from '../../api.js' */
+/** @import { Flags, ConversationSummary } from '../../api.js' */
 
 /** Changes within this time share a request. */
 const BURST_MS = 200;
 
 export class List {
-    summaries = new Value(/** @type {Summary[] | undefined} */ (undefined));
+    summaries = new Value(/** @type {ConversationSummary[] | undefined} */ (undefined));
     #parts;
     #unlisted;
     #refresh;
     #isRefreshing = false;
-    /** The server's list. @type {Map<string, Partial<Summary>> | undefined} */
+    /** The server's list. @type {Map<string, Partial<ConversationSummary>> | undefined} */
     #entries;
     /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
     #flags = new Map();
@@ -115,7 +115,7 @@ export class List {
         this.#refresh.schedule();
     }
 
-    /** @param {string} address @param {Partial<Summary>} changes */
+    /** @param {string} address @param {Partial<ConversationSummary>} changes */
     #apply(address, changes) {
         this.#entries?.set(address, { ...this.#entries.get(address), ...changes });
         // A list that is on its way may or may not include the change.
@@ -140,7 +140,7 @@ export class List {
         this.summaries.set(reuse(this.summaries.get() ?? [], summaries, (summary) => summary.address));
     }
 
-    /** @param {string} address @returns {Summary} */
+    /** @param {string} address @returns {ConversationSummary} */
     #summarise(address) {
         const { groups, contacts, outbox } = this.#parts;
         const group = groups.find(address);
@@ -169,5 +169,5 @@ export class List {
     }
 }
 
-/** @param {Partial<Summary>} summary */
+/** @param {Partial<ConversationSummary>} summary */
 const timeOf = ({ latest }) => latest?.time ?? 0;

@@ -60,8 +60,8 @@ export class Timeline {
         this.#sync.schedule();
     }
 
-    older = () => this.#page('hasOlder');
-    newer = () => this.#page('hasNewer');
+    loadOlder = () => this.#page('hasOlder');
+    loadNewer = () => this.#page('hasNewer');
     close = () => this.#subscriptions.splice(0).forEach((unsubscribe) => unsubscribe());
 
     /** @param {import('./feed.js').Arrival & {isArchived: boolean}} arrival */

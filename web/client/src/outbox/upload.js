@@ -45,7 +45,7 @@ export async function upload(session, connection, outbox, entry) {
         outbox.entries.subscribe((entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort()),
     ];
     const status = await (typeof XMLHttpRequest === 'function' ? putInBrowser : putWithFetch)({
-        url: session.options.uploadUrl?.(url) ?? url,
+        url: session.options.rewriteUploadUrl?.(url) ?? url,
         headers: [...headers.filter(([name]) => HEADERS.includes(name)), ['content-type', body.type]],
         body,
         signal: controller.signal,
