@@ -11,6 +11,8 @@ import { Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
 const server = await new Eider().start();
 const NO_ARCHIVE = { name: "prefs", attrs: { xmlns: "urn:xmpp:mam:2", default: "never" } };
 const copiesSent = (device, text) => device.sent.filter((frame) => frame.includes(`<body>${text}<`)).length;
+const refusal = (peer, id) =>
+  `<message type='error' from='${peer.address}' id='${id}'><error type='cancel'><service-unavailable/></error></message>`;
 
 /** Sends a text, at which the connection stalls. Returns the function that ends the stall. */
 async function sendIntoStall(device, peer, text, direction) {
@@ -133,6 +135,59 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     await anna.chat.people.unblock(bert.address);
     await anna.with(bert).retry(message);
     await equals(() => anna.messages(bert).map(({ state }) => state), ["sent"]);
+  });
+
+  test("edits fail with their original, and follow it after a retry", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    anna.intercept = (frame) => frame.includes("<body>one<") && refusal(bert, frame.match(/ id="([^"]+)"/)[1]);
+    const release = anna.proxy.stall("up");
+    await anna.with(bert).send({ text: "one" });
+    const queued = await eventually(() => anna.messages(bert)[0] ?? assert.fail("not queued"));
+    await anna.with(bert).edit(queued, "two");
+    release();
+    await equals(() => anna.messages(bert).some(({ state }) => state === "failed"), true);
+    await anna.with(bert).edit(queued, "three");
+    await anna.say(bert, "other");
+    assert.deepEqual(await archivedTexts(server, bert.address), ["other"]);
+
+    anna.intercept = () => undefined;
+    await anna.with(bert).retry(await anna.sees(bert, "one"));
+    await anna.drained();
+    await equals(() => bert.texts(anna), ["other", "three"]);
+  });
+
+  test("a late refusal stops a queued edit, whose text a retry sends", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const message = await anna.say(bert, "one");
+    const editing = anna.with(bert).edit(message, "two");
+    anna.receive(refusal(bert, message.ids.id));
+    await editing;
+    await anna.say(bert, "other");
+    assert.equal(copiesSent(anna, "two"), 0);
+    await anna.with(bert).retry(await anna.sees(bert, "one"));
+    assert.equal((await bert.sees(anna, "two")).isEdited, false);
+    await anna.drained();
+  });
+
+  test("a late refusal does not stop the edit of a delivered message", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const { ids } = await anna.say(bert, "one");
+    anna.receive(`<message type='chat' from='${bert.address}'><received xmlns='urn:xmpp:receipts' id='${ids.id}'/></message>`);
+    anna.receive(refusal(bert, ids.id));
+    await equals(() => anna.messages(bert)[0].state, "delivered");
+    await anna.with(bert).edit(anna.messages(bert)[0], "two");
+    await bert.sees(anna, "two");
+  });
+
+  test("a retry after a late refusal is still a reply", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const question = await bert.say(anna, "question");
+    const { ids } = await anna.say(bert, "answer", { replyTo: await anna.sees(bert, "question") });
+    anna.receive(refusal(bert, ids.id));
+    await equals(() => anna.messages(bert)[1].state, "failed");
+    await anna.with(bert).retry(anna.messages(bert)[1]);
+    await equals(() => bert.messages(anna).length, 3);
+    assert.equal(bert.messages(anna)[2].replyTo?.key, question.key);
   });
 
   test("bad input neither ends the stream nor blocks the queue", async (t) => {

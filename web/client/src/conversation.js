@@ -14,6 +14,9 @@ const QUOTATION_CHARACTERS = 100;
 /** @param {string} text */
 const quote = (text) => [...text.replace(/\s+/g, ' ')].slice(0, QUOTATION_CHARACTERS).join('');
 
+/** @param {api.Message} message */
+const replyOf = ({ replyTo }) => replyTo && { id: replyTo.id, text: quote(replyTo.text) };
+
 /** @implements {api.Conversation} */
 export class Conversation {
     #parts;
@@ -59,9 +62,12 @@ export class Conversation {
         }
         if (typeof text !== 'string') throw invalid('The text must be a string.');
         if (!text && !file) throw invalid('A message needs a text.');
+        if (['delivered', 'read'].includes(message.state)) {
+            // One of the contact's devices has it, so another one's refusal must not stop the edit.
+            this.#parts.feed.forget((record) => record.kind === 'error' && record.target === ids.id);
+        }
         // XEP-0308 §4: an edit replaces the whole content.
-        const reply = message.replyTo && { id: message.replyTo.id, text: quote(message.replyTo.text) };
-        await this.#queue({ changes: key, replaces: ids.id, text, url: file?.url, reply, elements });
+        await this.#queue({ changes: key, replaces: ids.id, text, url: file?.url, reply: replyOf(message), elements });
     }
 
     /** @param {api.Message} message @param {readonly string[]} emojis */
@@ -82,11 +88,13 @@ export class Conversation {
     }
 
     /** @param {api.Message} message */
-    async retry({ key, state, ids, text, file, elements }) {
+    async retry(message) {
+        const { key, state, ids, text, file, elements } = message;
         if (state === 'failed' && ids.stanza) {
             // A remote server has refused it after it was stored here, so this is a new message.
+            const edits = this.#parts.outbox.entries.get().filter((entry) => entry.replaces && entry.changes === key);
             await this.#parts.outbox.discard(this.address, key);
-            await this.#queue({ text, url: file?.url, elements });
+            await this.#queue({ text: edits.at(-1)?.text ?? text, url: file?.url, reply: replyOf(message), elements });
         } else {
             await this.#parts.outbox.retry(this.address, key);
         }

@@ -42,6 +42,15 @@ import { Sender } from './sender.js';
 /** The key of the message at which an entry is shown. @param {Entry} entry */
 const shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: OWN, ids: { origin: id }, time });
 
+/** Recipients would show an edit without its original as a new message. @param {Entry[]} entries */
+function failOrphanedEdits(entries) {
+    return entries.map((entry) => {
+        if (!entry.replaces || entry.failure) return entry;
+        const failure = entries.find(({ id }) => id === entry.replaces)?.failure;
+        return failure?.state === 'failed' ? { ...entry, failure } : entry;
+    });
+}
+
 export class Outbox {
     /** @type {Signal<void>} */
     changed = new Signal();
@@ -85,7 +94,7 @@ export class Outbox {
         if (!entry.changes && kind !== 'message') throw invalid('The elements need a namespace of your own.');
 
         if (file) await this.#storage.setFile(entry.id, new Uint8Array(await file.arrayBuffer()));
-        await this.entries.update((entries) => [...entries, entry]);
+        await this.entries.update((entries) => failOrphanedEdits([...entries, entry]));
         return shownAt(entry);
     }
 
@@ -96,13 +105,14 @@ export class Outbox {
      */
     async change(entry, changes) {
         let isChanged = false;
-        await this.entries.update((entries) =>
-            entries.map((stored) => {
+        await this.entries.update((entries) => {
+            const changed = entries.map((stored) => {
                 if (stored.id !== entry.id || stored.failure || stored.attempt?.id !== entry.attempt?.id) return stored;
                 isChanged = true;
                 return { ...stored, ...changes };
-            }),
-        );
+            });
+            return failOrphanedEdits(changed);
+        });
         return isChanged;
     }
 

@@ -123,6 +123,8 @@ export class Sender {
         const first = entry.attempt ?? { anchor: await this.#findAnchor(archive), time: Date.now() };
         const attempt = { ...first, id: crypto.randomUUID() };
         if (connection.error) throw connection.error;
+        const error = this.#refusalOfOriginal(entry);
+        if (error) return void (await this.#outbox.change(entry, { failure: { state: 'failed', error } }));
         if (!(await this.#outbox.change(entry, { attempt, tab: session.storage.tab }))) return;
         entry.attempt = attempt;
         this.#forgetErrors(entry);
@@ -141,6 +143,14 @@ export class Sender {
             await this.#outbox.change(entry, { attempt: undefined });
         } else {
             await this.#fail(entry, 'failed', refusal);
+        }
+    }
+
+    /** A remote server can refuse the original of an edit after it has left the outbox. @param {Entry} entry */
+    #refusalOfOriginal({ to, replaces }) {
+        if (!replaces || this.#outbox.entries.get().some(({ id }) => id === replaces)) return;
+        for (const record of this.#parts.feed.unarchived(to)) {
+            if (record.kind === 'error' && record.target === replaces) return record.error;
         }
     }
 
