@@ -16,7 +16,7 @@ use super::Member;
 /// A member counts as full from this share of the use at which it refuses sessions.
 const FULL_PERCENT: f64 = 90.0;
 /// Another member must be below this share, or the clients would have nowhere to go.
-const ROOM_PERCENT: f64 = 75.0;
+const ROOM_PERCENT: f64 = 85.0;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Each of these costs another member a TLS handshake and a login.
 const DISCONNECTS_PER_CHECK: u32 = 100;

@@ -24,7 +24,7 @@ pub const LIMIT_NAME: &str = "memory";
 /// New sessions are refused at this share of the limit. The rest is for traffic, logins in progress and the binary's code.
 const FULL_PERCENT: u64 = 85;
 /// A gap in the heap fits only allocations of a similar size, so new sessions may still need new pages. From this share of the
-/// limit, gaps therefore count as used, unless they are a third of the occupied memory.
+/// limit that the kernel enforces, gaps therefore count as used, unless they are a third of the occupied memory.
 const NO_RISK_PERCENT: u64 = 95;
 
 /// The memory that is set aside for each connection that has not logged in yet.
@@ -47,10 +47,12 @@ pub struct MemoryUse {
 }
 
 impl MemoryUse {
-    fn new(limit: u64, occupied: u64, heap: Heap) -> Self {
+    fn new(limit: u64, reading: Reading, heap: Heap) -> Self {
+        let occupied = reading.occupied;
         // The allocator also counts pages that were never touched, and so occupy nothing.
         let reusable = heap.reusable.min(occupied.saturating_sub(heap.live));
-        let is_risky = occupied >= share(limit, NO_RISK_PERCENT) && reusable < occupied / 3;
+        let is_risky =
+            occupied >= share(limit.max(reading.limit), NO_RISK_PERCENT) && reusable < occupied / 3;
         Self {
             limit,
             used: if is_risky {
@@ -112,7 +114,7 @@ impl Metrics {
         }
         let reading = state.reading?;
         let limit = configured_limit.unwrap_or(reading.limit);
-        Some(MemoryUse::new(limit, reading.occupied, state.heap))
+        Some(MemoryUse::new(limit, reading, state.heap))
     }
 
     /// Whether a new session fits into memory. If not, a warning is logged once a minute.
@@ -145,7 +147,16 @@ mod tests {
     #[test]
     fn freed_memory_is_available_unless_the_process_nears_its_limit() {
         let is_full = |occupied, live, reusable| {
-            MemoryUse::new(1_000, occupied, Heap { live, reusable }).percent() >= 100.0
+            MemoryUse::new(
+                1_000,
+                Reading {
+                    occupied,
+                    limit: 1_000,
+                },
+                Heap { live, reusable },
+            )
+            .percent()
+                >= 100.0
         };
         assert!(!is_full(840, 800, 0) && is_full(850, 800, 0));
         assert!(!is_full(900, 700, 100) && is_full(950, 600, 300));
@@ -154,13 +165,30 @@ mod tests {
     }
 
     #[test]
+    fn freed_memory_is_always_available_below_a_limit_that_is_only_configured() {
+        let reading = Reading {
+            occupied: 1_000,
+            limit: 5_000,
+        };
+        let heap = Heap {
+            live: 700,
+            reusable: 200,
+        };
+        assert_eq!(MemoryUse::new(1_000, reading, heap).used, 800);
+    }
+
+    #[test]
     fn some_logins_are_possible_even_above_the_limit() {
+        let reading = Reading {
+            occupied: 192 << 20,
+            limit: 256 << 20,
+        };
         assert_eq!(
-            MemoryUse::new(256 << 20, 192 << 20, Heap::default()).logins_max(),
+            MemoryUse::new(256 << 20, reading, Heap::default()).logins_max(),
             1_024
         );
         assert_eq!(
-            MemoryUse::new(1, 192 << 20, Heap::default()).logins_max(),
+            MemoryUse::new(1, reading, Heap::default()).logins_max(),
             LOGINS_MIN
         );
     }
