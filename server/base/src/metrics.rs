@@ -170,6 +170,8 @@ macro_rules! metrics {
 metrics! {
     /// Open connections, logged in or not.
     pub connections: Level = level,
+    /// Logins that wait because the database is overloaded.
+    pub logins_waiting: Level = level,
     /// Open connections that have not logged in yet.
     pub connections_before_login: Level = level,
     /// Connections accepted.

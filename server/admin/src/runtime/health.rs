@@ -14,7 +14,7 @@ use eider_storage::{Error, Storage};
 use tokio::time::Instant;
 
 pub use self::diagnosis::Cause;
-use self::diagnosis::storage_problem;
+use self::diagnosis::{Problem, storage_problem};
 
 /// The time between two checks of the database.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,6 +28,8 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 pub async fn check(storage: &dyn Storage, writer: &Heartbeat, metrics: &Metrics) -> Option<String> {
     let before = Cause::current(metrics).filter(|cause| cause.is_outage());
     let problem = storage_problem(storage, writer).await;
+    // While logins wait, they keep the pools' queues short.
+    let problem = problem.or_else(|| (metrics.logins_waiting.get() > 0).then(Problem::overloaded));
     Cause::publish(problem.as_ref().map(|problem| problem.cause), metrics);
 
     let outage = problem.filter(|problem| problem.cause.is_outage());

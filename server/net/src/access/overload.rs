@@ -1,25 +1,35 @@
 //! Admits logins only as fast as the database can serve them.
 //!
 //! A login causes dozens of statements. If all were admitted, each would wait in the same long queues as the connected users, and
-//! most clients would give up halfway. So a login waits here, before its first statement, until the queues are short.
+//! most clients would give up halfway. So once a queue is long, logins wait here before their first statement. Until this line
+//! is empty again, only as many begin as keep the pools busy.
+
+mod pace;
 
 use std::time::Duration;
 
 use eider_storage::PoolState;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, Semaphore};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
+
+use self::pace::Pace;
 
 /// The limit's name in metrics.
 pub const LIMIT_NAME: &str = "database_queue";
 
-/// New logins wait while a statement would wait this long for its connection. A login runs about 20 in sequence.
+/// A line forms when a statement would wait this long for its connection.
 pub const QUEUE_DELAY_MAX: Duration = Duration::from_millis(200);
 /// A login that has waited this long is refused. Waiting absorbs a burst, and is cheaper than the client's next attempt.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// Additional logins are refused at once.
-const WAITING_MAX: usize = 500;
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const WAITING_MAX: usize = 2_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// With this many waiting statements for each connection, a pool hardly ever runs idle.
+const SATURATED_TURNS: u32 = 3;
+/// The statements in the login pool of a client with contacts and rooms.
+const STATEMENTS_PER_LOGIN: u32 = 24;
+const SLOW_SEARCH_FACTOR: u32 = 16;
 /// An archive query counts as at most this many ordinary ones, so that a few slow searches keep nobody out.
 const ARCHIVE_WEIGHT_MAX: u32 = 4;
 
@@ -28,64 +38,89 @@ pub type HasSession = Box<dyn Fn(&str) -> BoxFuture<'static, bool> + Send + Sync
 
 /// How long a statement would now wait for a connection, beyond the one turn that keeps a pool busy.
 pub fn queue_delay(pools: &[PoolState]) -> Duration {
-    let Some(login) = pools.iter().find(|pool| pool.name == "login") else {
+    let Some(login) = login_pool(pools) else {
         return Duration::ZERO;
     };
     let delay = |pool: &PoolState| {
         let turn_time = pool.turn_time.min(login.turn_time * ARCHIVE_WEIGHT_MAX);
         turn_time * pool.waiting.saturating_sub(pool.connections_max) / pool.connections_max.max(1)
     };
-    let used_by_logins = pools
-        .iter()
-        .filter(|pool| matches!(pool.name, "login" | "archive" | "reader"));
+    let used_by_logins = pools.iter().filter(is_used_by_logins);
     used_by_logins.map(delay).max().unwrap_or_default()
+}
+
+fn login_pool(pools: &[PoolState]) -> Option<&PoolState> {
+    pools.iter().find(|pool| pool.name == "login")
+}
+
+fn is_used_by_logins(pool: &&PoolState) -> bool {
+    matches!(pool.name, "login" | "archive" | "reader")
+}
+
+/// Whether more logins would only wait. A pool that is full of slow searches does not count.
+fn is_saturated(pools: &[PoolState], login: &PoolState) -> bool {
+    pools.iter().filter(is_used_by_logins).any(|pool| {
+        pool.waiting >= SATURATED_TURNS * pool.connections_max
+            && pool.turn_time <= login.turn_time * SLOW_SEARCH_FACTOR
+    })
 }
 
 /// The logins that wait for the database.
 pub struct LoginQueue {
     has_session: HasSession,
     new: Line,
-    /// Logins to accounts that have a session, which they probably resume or replace. They tolerate a longer queue, and so go first.
+    /// Logins to accounts that have a session, which they probably resume or replace. They go first.
     returning: Line,
+    pace: parking_lot::Mutex<Pace>,
 }
 
 impl LoginQueue {
     pub fn new(has_session: HasSession) -> Self {
         Self {
             has_session,
-            new: Line::new(QUEUE_DELAY_MAX),
-            returning: Line::new(2 * QUEUE_DELAY_MAX),
+            new: Line::new(),
+            returning: Line::new(),
+            pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
         }
     }
 
-    /// Waits until a login may begin. Returns false if it must be refused. `delay` is the current [`queue_delay`].
-    pub async fn admit(&self, account: &str, delay: &(dyn Fn() -> Duration + Sync)) -> bool {
-        if self.new.is_empty() && delay() < QUEUE_DELAY_MAX {
-            return true;
-        }
+    /// Whether a login may begin without [`LoginQueue::wait`].
+    pub fn is_open(&self, pools: &[PoolState]) -> bool {
+        self.new.is_empty() && self.returning.is_empty() && queue_delay(pools) < QUEUE_DELAY_MAX
+    }
+
+    /// Waits until a login may begin. Returns false if it must be refused.
+    pub async fn wait(&self, account: &str, pools: &(dyn Fn() -> Vec<PoolState> + Sync)) -> bool {
         let waiting = async {
-            let line = if (self.has_session)(account).await {
-                &self.returning
+            if (self.has_session)(account).await {
+                self.returning.pass(|| self.try_admit(&pools())).await
             } else {
-                &self.new
-            };
-            line.pass(delay).await
+                self.new
+                    .pass(|| self.returning.is_empty() && self.try_admit(&pools()))
+                    .await
+            }
         };
         timeout(WAIT_MAX, waiting).await.unwrap_or(false)
+    }
+
+    fn try_admit(&self, pools: &[PoolState]) -> bool {
+        let Some(login) = login_pool(pools) else {
+            return true;
+        };
+        let safe_interval = login.turn_time * STATEMENTS_PER_LOGIN / login.connections_max.max(1);
+        !is_saturated(pools, login) && self.pace.lock().try_admit(safe_interval, Instant::now())
     }
 }
 
 struct Line {
-    delay_max: Duration,
     places: Semaphore,
     /// The first login in the line holds this fair lock while it watches the queues.
     front: Mutex<()>,
 }
 
 impl Line {
-    fn new(delay_max: Duration) -> Self {
+    fn new() -> Self {
         Self {
-            delay_max,
             places: Semaphore::new(WAITING_MAX),
             front: Mutex::new(()),
         }
@@ -95,12 +130,12 @@ impl Line {
         self.places.available_permits() == WAITING_MAX
     }
 
-    async fn pass(&self, delay: &(dyn Fn() -> Duration + Sync)) -> bool {
+    async fn pass(&self, try_admit: impl Fn() -> bool) -> bool {
         let Ok(_place) = self.places.try_acquire() else {
             return false;
         };
         let _front = self.front.lock().await;
-        while delay() >= self.delay_max {
+        while !try_admit() {
             sleep(POLL_INTERVAL).await;
         }
         true
@@ -110,8 +145,10 @@ impl Line {
 #[cfg(test)]
 mod tests {
     use std::future::ready;
+    use std::sync::atomic::{AtomicU32, Ordering};
 
     use futures_util::FutureExt as _;
+    use tokio::task::unconstrained;
 
     use super::*;
 
@@ -132,8 +169,8 @@ mod tests {
     }
 
     #[test]
-    fn only_a_long_queue_counts_as_a_delay() {
-        let is_long = |login, archive| queue_delay(&[login, archive]) >= QUEUE_DELAY_MAX;
+    fn only_a_long_queue_makes_logins_wait() {
+        let is_long = |login, archive| !queue().is_open(&[login, archive]);
         assert!(is_long(pool("login", 14, 80), pool("archive", 0, 80)));
         assert!(is_long(pool("login", 0, 80), pool("archive", 14, 80)));
         assert!(!is_long(pool("login", 4, 1_000), pool("archive", 0, 0)));
@@ -141,31 +178,31 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_account_with_a_session_passes_a_full_line() {
+    async fn a_full_line_refuses_at_once() {
         let queue = queue();
-        let long = || QUEUE_DELAY_MAX;
-        let mut waiting: Vec<_> = (0..WAITING_MAX)
-            .map(|_| queue.admit("new", &long).boxed())
+        let busy = || vec![pool("login", 100, 0)];
+        let mut waiting: Vec<_> = (0..=WAITING_MAX)
+            .map(|_| unconstrained(queue.wait("new", &busy)).boxed())
             .collect();
-        for login in &mut waiting {
-            assert_eq!(login.now_or_never(), None);
-        }
-
-        assert_eq!(queue.admit("new", &long).now_or_never(), Some(false));
-        assert!(queue.admit("online", &long).await);
+        let outcomes: Vec<_> = waiting
+            .iter_mut()
+            .filter_map(|login| login.now_or_never())
+            .collect();
+        assert_eq!(outcomes, [false]);
+        assert!(!queue.is_open(&[pool("login", 0, 0)]));
     }
 
     #[tokio::test]
-    async fn waiting_logins_begin_in_order_once_the_queue_is_short() {
+    async fn an_account_with_a_session_goes_first() {
         let queue = queue();
-        let current = parking_lot::Mutex::new(QUEUE_DELAY_MAX);
-        let delay = || *current.lock();
-        let mut first = queue.admit("first", &delay).boxed();
-        assert_eq!((&mut first).now_or_never(), None);
+        let waiting = AtomicU32::new(100);
+        let pools = || vec![pool("login", waiting.load(Ordering::Relaxed), 0)];
+        let mut returning = queue.wait("online", &pools).boxed();
+        assert_eq!((&mut returning).now_or_never(), None);
 
-        *current.lock() = Duration::ZERO;
-        let mut second = queue.admit("second", &delay).boxed();
-        assert_eq!((&mut second).now_or_never(), None);
-        assert!(first.await && second.await);
+        waiting.store(0, Ordering::Relaxed);
+        let mut new = queue.wait("new", &pools).boxed();
+        assert_eq!((&mut new).now_or_never(), None);
+        assert!(returning.await && new.await);
     }
 }

@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
+use eider_base::metrics::Counted;
 use eider_base::metrics::LoginOutcome;
 use eider_config::sources::SourceKind;
 use eider_config::{Action, Config};
@@ -210,8 +211,12 @@ impl LoginCheck<'_> {
     /// Waits until the database has room for another login. Call it before a login's first statement.
     pub async fn wait_for_database(&mut self) -> Result<(), Refusal> {
         let parts = self.parts;
-        let delay = || overload::queue_delay(&parts.storage.pools());
-        if parts.logins.admit(self.account.as_str(), &delay).await {
+        let pools = || parts.storage.pools();
+        if parts.logins.is_open(&pools()) {
+            return Ok(());
+        }
+        let _waiting = Counted::new(&parts.metrics.logins_waiting);
+        if parts.logins.wait(self.account.as_str(), &pools).await {
             return Ok(());
         }
 

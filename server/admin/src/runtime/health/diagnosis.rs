@@ -80,7 +80,7 @@ impl Problem {
         }
     }
 
-    fn overloaded() -> Self {
+    pub fn overloaded() -> Self {
         Self {
             cause: Cause::DatabaseOverloaded,
             reason: "statements wait long for a database connection".to_owned(),
@@ -145,10 +145,7 @@ async fn read_problem(storage: &dyn Storage) -> Option<Problem> {
 
     match (pinged, answer) {
         (Ok(_), Some(Some(lock @ Obstacle::Lock(_)))) if is_suspicious => Some(lock.into()),
-        // Under overload, waiting logins keep the delay around its limit.
-        (Ok(_), _) => {
-            (queue_delay(&storage.pools()) >= QUEUE_DELAY_MAX / 4).then(Problem::overloaded)
-        }
+        (Ok(_), _) => (queue_delay(&storage.pools()) >= QUEUE_DELAY_MAX).then(Problem::overloaded),
         (Err(error @ (Error::InUse(_) | Error::Fenced)), _) => {
             Some(Problem::down(error.to_string()))
         }
