@@ -24,7 +24,8 @@ export async function succeed(...words) {
 /** Replaces the push services. */
 export async function configure(services) {
   const lines = (service) => Object.entries(service).map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
-  writeFileSync(file, [originalConfig, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"));
+  const base = services.length ? originalConfig.replace("[[hosts]]\n", "$&rooms.subscriptions = true\n") : originalConfig;
+  writeFileSync(file, [base, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"));
   await succeed("reload");
 }
 
