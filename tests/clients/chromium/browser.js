@@ -197,7 +197,11 @@ export async function chatWith(page, account) {
  * @param {string} text
  */
 export async function say(page, text) {
-  await (await page.waitForSelector(".chat-textarea", { visible: true })).type(text);
+  const field = await page.waitForSelector(".chat-textarea", { visible: true }).catch(async (cause) => {
+    const shown = await page.$eval("body", (body) => body.innerText);
+    throw new Error(`no message field; the page shows ${JSON.stringify(shown)}`, { cause });
+  });
+  await field.type(text);
   await page.keyboard.press("Enter");
 }
 
