@@ -205,7 +205,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     // Give the console and the API the certificates, the access rules and the password check.
     setup.internal.open(&streams);
     let parts = core.parts.clone();
-    let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
+    let serve = move |authenticated| bind::serve(parts.clone(), authenticated, None);
     let always_open = watch::Sender::new(true);
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
     let router = setup.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);

@@ -11,6 +11,7 @@ use aws_lc_rs::rand::SystemRandom;
 use eider_base::random;
 use eider_config::{Config, ResourceConflict};
 use eider_core::account::sourced::revocation::check_new_session;
+use eider_core::peers::BindingGuard;
 use eider_core::sessions::control::{Control, Resume};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::resumable::Lineage;
@@ -44,11 +45,12 @@ const REPLACE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub fn serve(
     parts: Arc<SessionParts>,
     authenticated: Authenticated,
+    slot_guard: Option<BindingGuard>,
 ) -> impl Future<Output = ()> + Send {
     // Box these before creating the future. A future keeps space for its arguments for its whole life, and every byte of an idle
     // session counts.
     let deadline = Instant::from_std(authenticated.deadline);
-    let binding = Box::new(Binding::new(parts.clone(), authenticated));
+    let binding = Box::new(Binding::new(parts.clone(), authenticated, slot_guard));
     let binding = run_binding(parts.clone(), binding, deadline);
     async move {
         if let Some(session) = binding.await {
@@ -69,9 +71,11 @@ fn run_binding(
             () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
         };
 
+        let is_leaving = binding.is_leaving();
+        binding.slot_guard = None;
+
         match negotiated {
             Ok(Outcome::Bound(handle)) => {
-                let is_leaving = binding.is_leaving();
                 let config = parts.config.borrow().clone();
                 let account = &handle.bare;
                 // A revocation between login and binding could not close this session, so check the client, the account and the
@@ -271,10 +275,16 @@ struct Binding {
     inline: Option<Box<Inline>>,
     /// The session that the stream was last passed to.
     resumed: Option<Arc<SessionHandle>>,
+    /// Dropped before any wait for the client, which could otherwise keep the slot from moving.
+    slot_guard: Option<BindingGuard>,
 }
 
 impl Binding {
-    fn new(parts: Arc<SessionParts>, mut authenticated: Authenticated) -> Binding {
+    fn new(
+        parts: Arc<SessionParts>,
+        mut authenticated: Authenticated,
+        slot_guard: Option<BindingGuard>,
+    ) -> Binding {
         let identity = authenticated.identity.clone();
         let account = authenticated.login.as_ref().map(|login| login.id);
         if let Some(login) = &authenticated.login {
@@ -295,6 +305,7 @@ impl Binding {
         Binding {
             inline,
             resumed: None,
+            slot_guard,
             transfer,
             tls,
             unresumed: Lineage::new(),
@@ -307,11 +318,12 @@ impl Binding {
         }
     }
 
-    /// Whether this member is shutting down, or no longer admits sessions for the account's slot.
+    /// Whether this member is shutting down, or has begun to move the account's slot without this stream.
     fn is_leaving(&self) -> bool {
         let peers = &self.parts.sessions.peers;
-        self.parts.draining.is_cancelled()
-            || !peers.admits(peers.slot(self.identity.account.as_str()))
+        let is_admitted =
+            self.slot_guard.is_some() || peers.admits(peers.slot(self.identity.account.as_str()));
+        self.parts.draining.is_cancelled() || !is_admitted
     }
 
     /// Returns why the new session must end, if the account has changed since the login.
@@ -369,6 +381,7 @@ impl Binding {
                 return Ok(Some(frame));
             }
 
+            self.slot_guard = None;
             let written = std::future::poll_fn(|cx| stream.poll_write(cx)).await;
             if written.is_err() {
                 return Ok(None);

@@ -48,7 +48,7 @@ use futures_util::future::join_all;
 use host_slots::HostSlots;
 use lanes::{LaneGuard, Lanes};
 pub use mirror_dedup::Repeats;
-pub use open_slots::SlotGuard;
+pub use open_slots::{BindingGuard, SlotGuard};
 use open_slots::{LocalSlots, State};
 use parking_lot::{Mutex, RwLock};
 use protocol::Route;
@@ -388,6 +388,11 @@ impl Peers {
     /// Whether a slot is served here and accepts new sessions.
     pub fn admits(&self, slot: Slot) -> bool {
         self.is_at_least(slot, State::Open)
+    }
+
+    /// `None` unless this is a cluster member that [admits](Peers::admits) sessions in the slot.
+    pub fn begin_binding(&self, slot: Slot) -> Option<BindingGuard> {
+        self.0.as_ref()?.local_slots.begin_binding(slot)
     }
 
     /// The [`epoch`](messages::SessionDescriptor::epoch) for the sessions of an account that is served here: the revision of the

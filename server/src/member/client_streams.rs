@@ -17,6 +17,7 @@ use bytes::{Buf, Bytes};
 use eider_base::slots::{NOBODY, Run, Slot, View};
 use eider_c2s::bind;
 use eider_cluster::{Link, WireEnd};
+use eider_core::peers::BindingGuard;
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Authenticated, Home, Transport};
@@ -80,6 +81,11 @@ enum ClientHandling {
         is_resumable: bool,
     },
     Disconnect,
+}
+
+enum HomeRoute {
+    Here(BindingGuard),
+    Other(Arc<Link>),
 }
 
 impl Member {
@@ -210,16 +216,18 @@ impl Member {
         let can_give_back = authenticated.transport.can_give_back();
         // During a shutdown, routing goes on only for a stream whose session is moving and which can be given back.
         let stop = self.stop_for(can_give_back && authenticated.moved_session.is_some());
-        let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(home_ready).await else {
+        let Some(Ok(Some((view, home)))) = stop.run_until_cancelled(home_ready).await else {
             return ClientHandling::Disconnect;
         };
-        // Without a link, this member is the home.
-        let Some(link) = link else {
-            let serve =
-                |core: crate::server::core::Core| Box::pin(bind::serve(core.parts, authenticated));
-            return self.core().map_or(ClientHandling::Disconnect, |core| {
-                ClientHandling::Session(serve(core))
-            });
+        let link = match home {
+            HomeRoute::Other(link) => link,
+            HomeRoute::Here(guard) => {
+                let Some(core) = self.core() else {
+                    return ClientHandling::Disconnect;
+                };
+                let serving = bind::serve(core.parts, authenticated, Some(guard));
+                return ClientHandling::Session(Box::pin(serving));
+            }
         };
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return ClientHandling::Session(Box::pin(bind::send_on(authenticated, address)));
@@ -245,20 +253,19 @@ impl Member {
         }
     }
 
-    /// Waits until a slot accepts clients. Returns the view at that time, and the link to the home unless this member is the
-    /// home.
-    async fn wait_for_home(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
+    /// Waits until a slot accepts clients. Returns the view at that time, and the home.
+    async fn wait_for_home(&self, slot: Slot) -> Option<(Arc<View>, HomeRoute)> {
         let (mut views, election) = (self.peers.views()?, self.election.get()?);
         loop {
             let view = views.borrow_and_update().clone();
-            if self.peers.admits(slot) {
-                return Some((view, None));
+            if let Some(guard) = self.peers.begin_binding(slot) {
+                return Some((view, HomeRoute::Here(guard)));
             }
             // A keeper that is shutting down is saving its sessions, so the client waits for the next home.
             let home = Some(view.home(slot))
                 .filter(|home| *home != NOBODY && !election.is_stopping_keeper(*home));
             if let Some(link) = home.and_then(|home| election.link(home)) {
-                return Some((view, Some(link)));
+                return Some((view, HomeRoute::Other(link)));
             }
             let _ = timeout(POLL_INTERVAL, views.changed()).await;
         }

@@ -193,7 +193,7 @@ pub(crate) async fn give_away(
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
     // Stop accepting new sessions in these slots.
-    peers.leave(&slots);
+    slots = peers.leave(&slots, time_limit).await;
     // Let pubsub finish its current pages of notifications first, because they may have subscribers in these slots. A slot whose
     // page does not finish in time stays.
     let notifying = parts.router.pubsub().finish_pages(&slots, time_limit).await;

@@ -29,6 +29,7 @@ pub struct LocalSlot {
     /// Whether this member has unanswered peer messages for the slot, which local work must not overtake.
     pub is_busy: AtomicBool,
     guards: AtomicU32,
+    bindings: AtomicU32,
 }
 
 impl LocalSlot {
@@ -54,6 +55,10 @@ impl LocalSlot {
     pub fn is_empty(&self) -> bool {
         self.guards.load(SeqCst) == 0
     }
+
+    pub fn has_bindings(&self) -> bool {
+        self.bindings.load(SeqCst) > 0
+    }
 }
 
 pub struct LocalSlots(Box<[Arc<LocalSlot>]>);
@@ -77,6 +82,14 @@ impl LocalSlots {
         let guard = SlotGuard(Some(local_slot.clone()));
         local_slot.is_at_least(State::Leaving).then_some(guard)
     }
+
+    /// Counts before it checks the state, so that a move either sees the binding or prevents it.
+    pub fn begin_binding(&self, slot: Slot) -> Option<BindingGuard> {
+        let local_slot = self.of(slot);
+        local_slot.bindings.fetch_add(1, SeqCst);
+        let guard = BindingGuard(local_slot.clone());
+        local_slot.is_at_least(State::Open).then_some(guard)
+    }
 }
 
 /// A guard that keeps a slot on this member until it is dropped.
@@ -95,5 +108,14 @@ impl Drop for SlotGuard {
         if let Some(local_slot) = &self.0 {
             local_slot.guards.fetch_sub(1, SeqCst);
         }
+    }
+}
+
+/// Delays a slot's move until a new session is registered, so that it moves with the others.
+pub struct BindingGuard(Arc<LocalSlot>);
+
+impl Drop for BindingGuard {
+    fn drop(&mut self) {
+        self.0.bindings.fetch_sub(1, SeqCst);
     }
 }

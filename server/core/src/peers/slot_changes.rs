@@ -106,9 +106,19 @@ impl Peers {
         });
     }
 
-    /// Stops accepting new sessions in these slots.
-    pub fn leave(&self, slots: &Slots) {
+    /// Stops accepting new sessions in these slots. Returns those in which no client is binding after `time_limit`.
+    pub async fn leave(&self, slots: &Slots, time_limit: Duration) -> Slots {
+        let mut settled = slots.clone();
+        let Some(shared) = &self.0 else {
+            return settled;
+        };
         self.set_state(slots, State::Leaving);
+
+        let is_settled = |slot: &Slot| !shared.local_slots.of(*slot).has_bindings();
+        if !until(time_limit, || slots.iter().all(is_settled)).await {
+            settled.retain(is_settled);
+        }
+        settled
     }
 
     /// Stops accepting work in these slots. Returns those in which all work has finished within the time limit.
