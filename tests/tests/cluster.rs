@@ -8,6 +8,7 @@
 mod acknowledgements;
 mod auto_recovery;
 mod ban_lists;
+mod binding;
 mod commands;
 mod copies;
 mod degraded;
