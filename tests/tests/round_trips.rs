@@ -22,9 +22,9 @@ use tokio::task::spawn_blocking;
 use self::lockstep::{Cost, Lockstep};
 use self::proxy::Proxy;
 
-const LOGIN_STATEMENTS_MAX: usize = 36;
-/// A session handles its stanzas in order, so each of the ten joins and the ten room archives takes one.
-const LOGIN_ROUND_TRIPS_MAX: usize = 29;
+const LOGIN_STATEMENTS_MAX: usize = 28;
+/// A session handles its stanzas in order, so each of the ten room archives takes one.
+const LOGIN_ROUND_TRIPS_MAX: usize = 22;
 const FIRST_MESSAGE_ROUND_TRIPS_MAX: usize = 4;
 
 const DATABASE: &str = "eider";

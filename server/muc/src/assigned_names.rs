@@ -13,15 +13,18 @@ use std::collections::HashMap;
 
 use eider_base::errors::storage_error;
 use eider_core::account::assigned_names::{holders, holders_by_name};
+use eider_core::sessions::SessionHandle;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Kind, PresenceType};
+use tokio::time::Instant;
 
 use crate::access::is_of_same_host;
 use crate::affiliation::Entry;
 use crate::change::{Change, NewRole, RankChanges};
+use crate::nick_lookups::Lookup;
 use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::Shared;
 use crate::task::{Job, RoomState, Task, Work};
@@ -224,7 +227,12 @@ impl Task {
         // With two or more presences, fetch the holders in advance. `claim_nick` takes them from `nick_holders`.
         if let (RoomState::Room(room), [_, _, ..]) = (&self.state, &*jobs) {
             let presences = jobs.iter().filter_map(Job::presence);
-            let nicks = Vec::from_iter(presences.filter_map(|input| room.wanted_nick(input)));
+            let nicks = Vec::from_iter(presences.filter_map(|input| {
+                let nick = room.wanted_nick(input)?;
+                self.recent_holders(&input.from, &nick)
+                    .is_none()
+                    .then_some(nick)
+            }));
             if !nicks.is_empty() {
                 // After a failure, each join runs its own query and gets its own error.
                 let holders = holders_by_name(&*self.shared.storage, &nicks).await;
@@ -243,13 +251,14 @@ impl Task {
             return None;
         };
         let nick = room.wanted_nick(input)?;
-        let user = &input.from.bare;
-        let mut error = Box::pin(self.claim_nick(user, &nick)).await.err()?;
+        let mut error = Box::pin(self.claim_nick(&input.from, &nick)).await.err()?;
 
         // If the sender had reserved the nickname, the join continues with its replacement.
         let replacement = self.room().and_then(|room| room.numbered_nick(input));
         if let Some((replacement, _)) = replacement {
-            error = Box::pin(self.claim_nick(user, &replacement)).await.err()?;
+            error = Box::pin(self.claim_nick(&input.from, &replacement))
+                .await
+                .err()?;
         }
 
         let mut out = Effects::default();
@@ -257,13 +266,39 @@ impl Task {
         Some(out)
     }
 
-    /// Refuses a nickname that is closed to the user. If it is the user's own assigned name, and she is a member from the room's
-    /// host, it is taken from anybody else who has it.
-    async fn claim_nick(&mut self, user: &BareJid, nick: &str) -> Result<(), StanzaError> {
+    fn recent_holders(&self, session: &SessionHandle, nick: &str) -> Option<Vec<BareJid>> {
+        let lookups = self.shared.nick_lookups.lock();
+        lookups.find(session.key, &self.jid, nick, Instant::now())
+    }
+
+    async fn holders_for(
+        &mut self,
+        session: &SessionHandle,
+        nick: &str,
+    ) -> Result<Vec<BareJid>, StanzaError> {
+        if let Some(holders) = self.recent_holders(session, nick) {
+            return Ok(holders);
+        }
+
         let holders = match self.nick_holders.remove(nick) {
             Some(holders) => holders,
             None => self.shared.holders(nick).await?,
         };
+        let lookup = Lookup {
+            room: self.jid.clone(),
+            nick: nick.to_owned(),
+            holders: holders.clone(),
+        };
+        let mut lookups = self.shared.nick_lookups.lock();
+        lookups.insert(session.key, lookup, Instant::now());
+        Ok(holders)
+    }
+
+    /// Refuses a nickname that is closed to the user. If it is the user's own assigned name, and she is a member from the room's
+    /// host, it is taken from anybody else who has it.
+    async fn claim_nick(&mut self, session: &SessionHandle, nick: &str) -> Result<(), StanzaError> {
+        let user = &session.bare;
+        let holders = self.holders_for(session, nick).await?;
         if holders.is_empty() {
             return Ok(());
         }

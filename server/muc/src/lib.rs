@@ -39,6 +39,7 @@ mod mentions;
 mod message;
 mod moderation;
 mod mutes;
+mod nick_lookups;
 mod notifications;
 mod occupant;
 mod operator_commands;

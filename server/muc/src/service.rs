@@ -41,6 +41,7 @@ use tokio_util::task::TaskTracker;
 use crate::absent_members::AbsenceNotifier;
 use crate::config::RoomConfig;
 use crate::database_turns::DatabaseTurns;
+use crate::nick_lookups::NickLookups;
 use crate::rate_limit::RateLimiter;
 use crate::recent_occupants::RecentOccupants;
 use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming};
@@ -102,6 +103,7 @@ pub struct Shared {
     pub(crate) recent: Mutex<RecentOccupants>,
     /// Limits how many rooms use the database at once for background work.
     pub(crate) turns: DatabaseTurns,
+    pub(crate) nick_lookups: Mutex<NickLookups>,
     pub(crate) tasks: TaskTracker,
 }
 
@@ -159,6 +161,7 @@ impl Rooms {
             limiter: Mutex::default(),
             recent: Mutex::default(),
             turns: DatabaseTurns::default(),
+            nick_lookups: Mutex::default(),
             tasks: TaskTracker::new(),
         }))
     }
