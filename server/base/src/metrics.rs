@@ -172,6 +172,8 @@ metrics! {
     pub connections: Level = level,
     /// Logins that wait because the database is overloaded.
     pub logins_waiting: Level = level,
+    /// Sessions under 30 seconds old that wait for a request, such as joining a room.
+    pub sessions_catching_up: Level = level,
     /// Open connections that have not logged in yet.
     pub connections_before_login: Level = level,
     /// Connections accepted.

@@ -80,7 +80,10 @@ impl Setup {
             policy,
             admission,
             attempts: Arc::new(Attempts::default()),
-            logins: LoginQueue::new(has_session(&core.parts.sessions)),
+            logins: LoginQueue::new(
+                has_session(&core.parts.sessions),
+                self.metrics.sessions_catching_up.clone(),
+            ),
             storage,
             accounts,
             revocations: core.parts.sessions.revocations.clone(),

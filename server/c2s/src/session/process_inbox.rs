@@ -16,6 +16,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use eider_base::clock;
+use eider_net::access::overload::count_catching_up;
 use eider_xmpp::payload::visible::is_only_chat_state;
 use eider_xmpp::stanza::Kind;
 
@@ -147,7 +148,11 @@ impl Session {
             entry.state = match router.route(&self.handle, stanza, turn) {
                 Step::Done => State::Finished,
                 Step::Committing(answer) => State::Committing(answer),
-                Step::Run(future) => State::Running(future),
+                Step::Run(future) => State::Running(count_catching_up(
+                    &self.parts.metrics,
+                    self.handle.since,
+                    future,
+                )),
             };
         }
         has_started

@@ -6,8 +6,10 @@
 
 mod pace;
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use eider_base::clock;
+use eider_base::metrics::{Counted, Level, Metrics};
 use eider_storage::PoolState;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, Semaphore};
@@ -28,8 +30,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// With this many waiting statements for each connection, a pool hardly ever runs idle.
 const SATURATED_TURNS: u32 = 3;
 /// The statements in the login pool of a client with contacts and rooms.
-const STATEMENTS_PER_LOGIN: u32 = 24;
+const STATEMENTS_PER_LOGIN: u32 = 14;
+/// A pool whose turns take this many times longer than the login pool's is full of searches, not of logins.
 const SLOW_SEARCH_FACTOR: u32 = 16;
+/// For this long, a session's requests count as part of its login.
+const CATCH_UP_TIME: Duration = Duration::from_secs(30);
+/// The most sessions that catch up at once while logins wait, for each connection of the login pool.
+const CATCHING_UP_PER_CONNECTION: u32 = 6;
 /// An archive query counts as at most this many ordinary ones, so that a few slow searches keep nobody out.
 const ARCHIVE_WEIGHT_MAX: u32 = 4;
 
@@ -47,6 +54,24 @@ pub fn queue_delay(pools: &[PoolState]) -> Duration {
     };
     let used_by_logins = pools.iter().filter(is_used_by_logins);
     used_by_logins.map(delay).max().unwrap_or_default()
+}
+
+/// Counts the request of a new session while it runs. The pools do not show work that waits in a room, on another member or for
+/// the CPU.
+pub fn count_catching_up<T: 'static>(
+    metrics: &Metrics,
+    bound_at: SystemTime,
+    request: BoxFuture<'static, T>,
+) -> BoxFuture<'static, T> {
+    if clock::now() > bound_at + CATCH_UP_TIME {
+        return request;
+    }
+
+    let counted = Counted::new(&metrics.sessions_catching_up);
+    Box::pin(async move {
+        let _counted = counted;
+        request.await
+    })
 }
 
 fn login_pool(pools: &[PoolState]) -> Option<&PoolState> {
@@ -72,11 +97,13 @@ pub struct LoginQueue {
     /// Logins to accounts that have a session, which they probably resume or replace. They go first.
     returning: Line,
     pace: parking_lot::Mutex<Pace>,
+    catching_up: Level,
 }
 
 impl LoginQueue {
-    pub fn new(has_session: HasSession) -> Self {
+    pub fn new(has_session: HasSession, catching_up: Level) -> Self {
         Self {
+            catching_up,
             has_session,
             new: Line::new(),
             returning: Line::new(),
@@ -84,9 +111,15 @@ impl LoginQueue {
         }
     }
 
-    /// Whether a login may begin without [`LoginQueue::wait`].
-    pub fn is_open(&self, pools: &[PoolState]) -> bool {
-        self.new.is_empty() && self.returning.is_empty() && queue_delay(pools) < QUEUE_DELAY_MAX
+    /// Admits a login if it need not [wait](LoginQueue::wait).
+    pub fn try_enter(&self, pools: &[PoolState]) -> bool {
+        let is_open = self.new.is_empty()
+            && self.returning.is_empty()
+            && queue_delay(pools) < QUEUE_DELAY_MAX;
+        if is_open {
+            self.pace.lock().count(Instant::now());
+        }
+        is_open
     }
 
     /// Waits until a login may begin. Returns false if it must be refused.
@@ -107,8 +140,13 @@ impl LoginQueue {
         let Some(login) = login_pool(pools) else {
             return true;
         };
+        let catching_up_max = CATCHING_UP_PER_CONNECTION * login.connections_max;
+        if is_saturated(pools, login) || self.catching_up.get() >= i64::from(catching_up_max) {
+            return false;
+        }
+
         let safe_interval = login.turn_time * STATEMENTS_PER_LOGIN / login.connections_max.max(1);
-        !is_saturated(pools, login) && self.pace.lock().try_admit(safe_interval, Instant::now())
+        self.pace.lock().try_admit(safe_interval, Instant::now())
     }
 }
 
@@ -153,7 +191,10 @@ mod tests {
     use super::*;
 
     fn queue() -> LoginQueue {
-        LoginQueue::new(Box::new(|account| ready(account == "online").boxed()))
+        LoginQueue::new(
+            Box::new(|account| ready(account == "online").boxed()),
+            Level::default(),
+        )
     }
 
     fn pool(name: &'static str, waiting: u32, turn_ms: u64) -> PoolState {
@@ -170,7 +211,7 @@ mod tests {
 
     #[test]
     fn only_a_long_queue_makes_logins_wait() {
-        let is_long = |login, archive| !queue().is_open(&[login, archive]);
+        let is_long = |login, archive| !queue().try_enter(&[login, archive]);
         assert!(is_long(pool("login", 14, 80), pool("archive", 0, 80)));
         assert!(is_long(pool("login", 0, 80), pool("archive", 14, 80)));
         assert!(!is_long(pool("login", 4, 1_000), pool("archive", 0, 0)));
@@ -189,7 +230,19 @@ mod tests {
             .filter_map(|login| login.now_or_never())
             .collect();
         assert_eq!(outcomes, [false]);
-        assert!(!queue.is_open(&[pool("login", 0, 0)]));
+        assert!(!queue.try_enter(&[pool("login", 0, 0)]));
+    }
+
+    #[tokio::test]
+    async fn logins_wait_for_new_sessions_although_the_pools_are_idle() {
+        let queue = queue();
+        let idle = || vec![pool("login", 0, 0)];
+        queue.catching_up.set(1_000);
+        let mut login = queue.wait("new", &idle).boxed();
+        assert_eq!((&mut login).now_or_never(), None);
+
+        queue.catching_up.set(0);
+        assert!(login.await);
     }
 
     #[tokio::test]

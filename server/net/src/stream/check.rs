@@ -212,7 +212,7 @@ impl LoginCheck<'_> {
     pub async fn wait_for_database(&mut self) -> Result<(), Refusal> {
         let parts = self.parts;
         let pools = || parts.storage.pools();
-        if parts.logins.is_open(&pools()) {
+        if parts.logins.try_enter(&pools()) {
             return Ok(());
         }
         let _waiting = Counted::new(&parts.metrics.logins_waiting);

@@ -31,15 +31,20 @@ impl Pace {
         }
     }
 
+    /// Adds a login to the recent rate.
+    pub fn count(&mut self, now: Instant) {
+        let elapsed = (now - self.admitted_at).as_secs_f64();
+        self.per_second = self.per_second * (-elapsed / WINDOW).exp() + 1.0 / WINDOW;
+        self.admitted_at = now;
+    }
+
     /// Counts a login if it is due. One in each `safe_interval` always is.
     pub fn try_admit(&mut self, safe_interval: Duration, now: Instant) -> bool {
         if now + SLACK < self.next_at {
             return false;
         }
 
-        let elapsed = (now - self.admitted_at).as_secs_f64();
-        self.per_second = self.per_second * (-elapsed / WINDOW).exp() + 1.0 / WINDOW;
-        self.admitted_at = now;
+        self.count(now);
 
         let recent_interval = Duration::from_secs_f64(1.0 / (HEADROOM * self.per_second));
         self.next_at = self.next_at.max(now) + recent_interval.min(safe_interval).min(INTERVAL_MAX);
