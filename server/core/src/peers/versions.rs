@@ -12,8 +12,9 @@ impl FeatureLevel {
     /// The oldest version that can run beside this one.
     pub const V0_2: Self = Self(2);
     pub const V0_3: Self = Self(3);
+    pub const V0_4: Self = Self(4);
     /// The level of this binary.
-    pub const CURRENT: Self = Self::V0_3;
+    pub const CURRENT: Self = Self::V0_4;
 }
 
 impl Peers {
