@@ -11,7 +11,7 @@ WORKDIR /eider
 COPY . .
 # Cargo compares only times. Without `touch`, it would reuse the cached crates of another checkout that was built more recently.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/eider/target,sharing=locked \
-    find raft-store server -type f -exec touch {} + && \
+    find raft-store server web -type f -exec touch {} + && \
     binary=$(packaging/build-binary) && \
     docker/image-files "$(uname -m)" "$binary" /image && \
     chown 65532:65532 /image/eider-data

@@ -20,6 +20,9 @@ rustPlatform.buildRustPackage {
       ../Cargo.toml
       (lib.fileset.fileFilter (file: !file.hasExt "md") ../raft-store)
       ../server
+      ../web/chat
+      ../web/client
+      ../web/converse
     ];
   };
   # The source leaves out the system tests, so that changing them does not rebuild the package.

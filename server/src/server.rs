@@ -208,7 +208,9 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated, None);
     let always_open = watch::Sender::new(true);
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
-    let router = setup.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);
+    let extensions = core.extensions.clone();
+    let peers = core.parts.sessions.peers.clone();
+    let router = setup.pages(&streams, extensions, files.as_ref(), bosh, peers);
     let open = always_open.subscribe();
     let servers = handlers.clone().accept_stream();
     listeners::accept(bound, &open, &streams, lifecycle, router, serve, servers);

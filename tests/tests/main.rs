@@ -66,3 +66,4 @@ mod uploads;
 mod visibility;
 mod waiting;
 mod web;
+mod web_client;

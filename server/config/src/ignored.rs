@@ -95,7 +95,7 @@ const DEPENDENCIES: &[Dependency] = &[
         reason: "listeners.web is empty",
     },
     Dependency {
-        keys: "web.omemo_directory",
+        keys: "web.classic_chat web.omemo_directory",
         is_met: |config| config.web.chat_directory.is_none(),
         reason: "web.chat_directory replaces the built-in client",
     },

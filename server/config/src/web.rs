@@ -18,8 +18,10 @@ section! {
         /// A directory with another web client to serve at `/chat`, starting at `index.html`. If unset, the built-in client
         /// is served.
         pub chat_directory: Option<PathBuf> = None,
+        /// Whether `/chat` serves Converse.js instead of Eider's own client. Converse.js is also at `/chat/classic`.
+        pub classic_chat: bool = false,
         /// A directory with `libomemo.esm.min.js` and `curve25519_compiled.wasm` from Converse.js, which enable end-to-end
-        /// encryption (OMEMO) in the built-in client. They are under the GPL, so Eider does not include them.
+        /// encryption (OMEMO). `/chat` then serves Converse.js. The files are under the GPL, so Eider does not include them.
         pub omemo_directory: Option<PathBuf> = None,
         /// Additional HTTP headers for every response, for example `Strict-Transport-Security = "max-age=31536000"`.
         pub headers: BTreeMap<String, String> = BTreeMap::new(),

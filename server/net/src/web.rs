@@ -5,7 +5,6 @@
 //! the time of request headers; each handler must set its own limits for the body.
 
 pub mod bosh;
-pub mod chat;
 pub mod connection;
 mod cors;
 pub mod forwarded;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
-use eider_core::peers::messages;
+use eider_core::peers::{Peers, messages};
 use eider_core::sessions::Sessions;
 use eider_net::access::overload::{HasSession, LoginQueue};
 use eider_net::access::{Admission, Attempts, Policy};
@@ -29,8 +29,9 @@ impl Setup {
         extensions: Arc<extensions::Extensions>,
         files: Option<&Arc<Files>>,
         bosh: Arc<Bosh>,
+        peers: Peers,
     ) -> Router {
-        let chat = web::chat::routes(self.reloader.watch());
+        let chat = eider_chat::routes(self.reloader.watch(), peers);
         let chat = chat.merge(web::plain::challenge_routes(streams.tls.clone()));
         let chat = chat.merge(eider_pages::routes(eider_pages::PageParts {
             streams: streams.clone(),

@@ -26,6 +26,7 @@ eider_base::slots eider::cluster::slots
 eider_c2s eider::c2s
 eider_c2s::router eider::router
 eider_c2s::session::offline_delivery eider::c2s::session::owed
+eider_chat eider::web::chat
 eider_cli eider::cli
 eider_cluster eider::cluster
 eider_config eider::config

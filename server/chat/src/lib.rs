@@ -1,38 +1,40 @@
-//! Serves the web client at `/chat`, either from the binary or from the operator's own copy.
+//! Serves a web client at `/chat`: Eider's own, Converse.js, or the operator's.
+//!
+//! Only the binary depends on this crate, so that an edit in `web/` rebuilds little.
 
-use std::io::Read as _;
+mod embedded;
+#[cfg(test)]
+mod link;
+
 use std::path::{Path, PathBuf};
 
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE;
 use eider_config::sources::SourceKind;
-use eider_config::{ConfigWatch, Feature, Host};
-use flate2::read::GzDecoder;
+use eider_config::{Config, ConfigWatch, Feature, Host};
+use eider_core::peers::{FeatureLevel, Peers};
+use eider_net::web::host_for;
 use serde_json::json;
 use tower::ServiceExt as _;
 use tower_http::services::{ServeDir, ServeFile};
 
-use super::host_for;
-
-/// The name and the gzipped content of each file in `web/`, sorted by name.
-const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/web.rs"));
+use self::embedded::{CLASSIC_PAGE, PAGE};
 
 /// The files that are served from `web.omemo_directory`, as if they were beside Converse's own.
 const OMEMO_FILES: [&str; 2] = ["libomemo.esm.min.js", "curve25519_compiled.wasm"];
 
-/// The Content Security Policy. Scripts must come from this origin, but the images and files that users share may come from
-/// anywhere. OMEMO needs WebAssembly.
-const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
-    img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
+#[derive(Clone)]
+struct Chat {
+    config: ConfigWatch,
+    peers: Peers,
+}
 
 /// The routes for `/chat` and everything below it. `/` redirects there.
-pub fn routes(config: ConfigWatch) -> Router {
+pub fn routes(config: ConfigWatch, peers: Peers) -> Router {
     Router::new()
         .route("/", get(|| async { Redirect::temporary("chat/") }))
         // The redirect is relative, because a proxy may serve the page below another path.
@@ -40,12 +42,12 @@ pub fn routes(config: ConfigWatch) -> Router {
         .route("/chat/", get(page))
         .route("/chat/server.json", get(server))
         .route("/chat/{*file}", get(page))
-        .with_state(config)
+        .with_state(Chat { config, peers })
 }
 
 /// The server settings that the web client needs.
-async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl IntoResponse {
-    let config = config.borrow().clone();
+async fn server(State(chat): State<Chat>, headers: HeaderMap) -> impl IntoResponse {
+    let config = chat.config.borrow().clone();
     let host = host_for(&config, &headers);
     let registration = |host: &Host| host.registration && host.has(Feature::Registration);
     let omemo = match &config.web.omemo_directory {
@@ -60,7 +62,9 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
             host.name
         )
     });
+    let uploads = Vec::from_iter(host.map(|host| upload_origin(&config, host)));
     let settings = json!({
+        "uploads": uploads,
         "sign_in": sign_in,
         "omemo": omemo,
         "domain": host.map(|host| &host.name),
@@ -70,6 +74,14 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
         [(header::CONTENT_TYPE, "application/json")],
         settings.to_string(),
     )
+}
+
+/// The origin of the host's uploads, from which the page loads pictures without asking.
+fn upload_origin(config: &Config, host: &Host) -> String {
+    match &host.upload_address {
+        Some(url) => Vec::from_iter(url.split('/').take(3)).join("/"),
+        None => format!("https://{}", config.web_authority(&host.name)),
+    }
 }
 
 /// Whether the files for OMEMO are readable. If not, the client runs without it, instead of failing to load.
@@ -87,8 +99,8 @@ async fn has_omemo(directory: &Path) -> bool {
     true
 }
 
-async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
-    let config = config.borrow().clone();
+async fn page(State(chat): State<Chat>, request: Request) -> Response {
+    let config = chat.config.borrow().clone();
     let requested = request.uri().path().strip_prefix("/chat/converse/");
     let omemo = OMEMO_FILES
         .into_iter()
@@ -100,13 +112,17 @@ async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
             let served = ServeFile::new(directory.join(name)).oneshot(request).await;
             served.map_or_else(|never| match never {}, |file| file.map(Body::new))
         }
-        (None, None) => serve_embedded(&request),
+        (None, None) => serve_embedded(&config, &chat.peers, &request),
     };
     let headers = response.headers_mut();
-    let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
-    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
     // Browsers must revalidate, so that they notice an upgrade.
-    set(header::CACHE_CONTROL, "no-cache");
+    headers
+        .entry(header::CACHE_CONTROL)
+        .or_insert(HeaderValue::from_static("no-cache"));
     response
 }
 
@@ -119,38 +135,27 @@ async fn serve_from_directory(directory: PathBuf, mut request: Request) -> Respo
     served.map_or_else(|never| match never {}, |file| file.map(Body::new))
 }
 
-fn serve_embedded(request: &Request) -> Response {
-    let name = match request.uri().path().strip_prefix("/chat/") {
-        None | Some("") => "index.html",
-        Some(name) => name,
+fn serve_embedded(config: &Config, peers: &Peers, request: &Request) -> Response {
+    // A load balancer could send the request for the page's script to a member that does not have it.
+    let is_upgraded = peers.all_support(FeatureLevel::V0_4);
+    let name = match request
+        .uri()
+        .path()
+        .strip_prefix("/chat/")
+        .unwrap_or_default()
+    {
+        "" | PAGE if is_upgraded && !needs_converse(config, request.headers()) => PAGE,
+        "" | PAGE | "classic" => CLASSIC_PAGE,
+        name => name,
     };
-    let Ok(at) = FILES.binary_search_by_key(&name, |(name, _)| name) else {
-        return StatusCode::NOT_FOUND.into_response();
-    };
-    let gzipped = FILES[at].1;
-    let header_contains = |name: HeaderName, needle: &str| {
-        let mut values = request.headers().get_all(name).iter();
-        values.any(|value| value.to_str().is_ok_and(|value| value.contains(needle)))
-    };
-    // The last 8 bytes of a gzip file are the checksum and the length of its content, so they make an ETag.
-    let tag = BASE64_URL_SAFE.encode(&gzipped[gzipped.len() - 8..]);
-    let common_headers = [
-        (header::ETAG, format!("\"{tag}\"")),
-        (header::VARY, "accept-encoding".to_owned()),
-        (header::CONTENT_SECURITY_POLICY, POLICY.to_owned()),
-    ];
-    if header_contains(header::IF_NONE_MATCH, &tag) {
-        return (StatusCode::NOT_MODIFIED, common_headers).into_response();
-    }
-    let kind = mime_guess::from_path(name).first_or_text_plain();
-    let kind = [(header::CONTENT_TYPE, format!("{kind}; charset=utf-8"))];
-    if header_contains(header::ACCEPT_ENCODING, "gzip") {
-        let encoding = [(header::CONTENT_ENCODING, "gzip")];
-        return (common_headers, kind, encoding, gzipped).into_response();
-    }
-    let mut decompressed = Vec::new();
-    match GzDecoder::new(gzipped).read_to_end(&mut decompressed) {
-        Ok(_) => (common_headers, kind, decompressed).into_response(),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
+    embedded::serve(name, request)
+}
+
+/// Whether the operator has chosen Converse, or has turned off something that the client library needs.
+fn needs_converse(config: &Config, headers: &HeaderMap) -> bool {
+    let is_chosen = config.web.classic_chat || config.web.omemo_directory.is_some();
+    let can_log_in = config.login.sasl2 && config.login.tokens && config.login.plain;
+    let has_features = host_for(config, headers)
+        .is_none_or(|host| host.has(Feature::Archive) && host.has(Feature::StreamManagement));
+    is_chosen || !can_log_in || !has_features
 }
