@@ -36,7 +36,7 @@ const ROUTES: [(ClientRoute, &str, &str); 3] = [
 ];
 
 /// The clients in running order, each with its timeout in seconds and its routes.
-const CLIENTS: [(&str, u64, &[ClientRoute]); 25] = [
+const CLIENTS: [(&str, u64, &[ClientRoute]); 26] = [
     ("slixmpp", 180, &[Members, Directly]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
@@ -50,12 +50,13 @@ const CLIENTS: [(&str, u64, &[ClientRoute]); 25] = [
     ("spade", 180, &[Directly]),
     ("weblibs", 400, &[Directly, Nginx, Members]),
     ("strophe16", 180, &[Directly]),
-    ("converse", 180, &[Nginx, Directly, Members]),
+    ("sharing", 300, &[Nginx, Directly, Members]),
     ("pages", 180, &[Directly]),
     ("quickstart", 180, &[Directly]),
     // These change the configuration, so they are the last.
     ("push", 400, &[Directly]),
-    ("chat", 400, &[Directly]),
+    ("chat", 900, &[Directly]),
+    ("converse", 300, &[Directly]),
     ("omemo", 180, &[Directly]),
     ("console", 900, &[Directly]),
     // This one kills a member.
@@ -122,7 +123,7 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
     let mut command = Command::new("timeout");
     if matches!(
         name,
-        "console" | "messenger" | "push" | "chat" | "quickstart" | "family"
+        "console" | "messenger" | "push" | "chat" | "converse" | "quickstart" | "family"
     ) {
         let eider = server.command_line()?;
         let words = std::iter::once(eider.get_program()).chain(eider.get_args());
@@ -298,9 +299,13 @@ async fn run_all(
             continue;
         }
         if *name == "omemo" {
-            let directory = omemo_directory(server);
+            // The option would make `/chat` serve Converse to later scenarios.
+            let own = Server::start(kind, "")?;
+            let directory = omemo_directory(&own);
             let config = format!("web.omemo_directory = '{}'", directory.display());
-            reconfigure(&servers, &config).await?;
+            reconfigure(&[&own], &config).await?;
+            outcomes.push(run(name, *seconds, &own, own.ports()).await?);
+            continue;
         }
         if *name == "messenger" && route == Members {
             prepare_messenger(&servers).await?;
