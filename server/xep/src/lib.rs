@@ -34,6 +34,7 @@ pub mod push;
 pub mod received_reports;
 pub mod register;
 pub mod reported_messages;
+mod resend;
 mod result_sets;
 pub mod roster;
 pub mod session;
@@ -169,6 +170,7 @@ pub fn plain_routes(
 ) -> Vec<Route> {
     let mut routes = ping::routes();
     routes.extend(carbons::routes());
+    routes.push(resend::route());
     routes.extend(session::routes());
     routes.extend(version::routes());
     routes.extend(time::routes());

@@ -360,6 +360,8 @@ namespaces! {
     EIDER_HOOK = "urn:eider:hook:0";
     /// Eider's own: the sender's choice of whether a message notifies
     EIDER_NOTIFY = "urn:eider:notify:0";
+    /// Eider's own: a client announces that it sends messages again
+    EIDER_RESEND = "urn:eider:resend:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357

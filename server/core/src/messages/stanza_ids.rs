@@ -28,6 +28,7 @@ pub const SPEC: Spec = Spec {
     features: &[
         (Target::Server, ns::STANZA_ID),
         (Target::Account, ns::STANZA_ID),
+        (Target::Account, ns::EIDER_RESEND),
     ],
     switch: None,
 };

@@ -86,6 +86,31 @@ impl DuplicateCheck {
         }))
     }
 
+    /// Starts or extends the comparison, because the client will resend messages that it first sent after `since`.
+    ///
+    /// As for a repeated request, the bare JID in `failed` stands for any session of the account. The resend mark thereby carries
+    /// `since` to the recipient's home in a form that all releases read.
+    pub fn announce(&mut self, account: &BareJid, since: Timestamp, now: Instant, time: Timestamp) {
+        let any_session = Resumable {
+            jid: jid_digest(account.as_str()),
+            since: since.min(time.minus_seconds(RESEND_MAX_AGE.as_secs())),
+        };
+        let until = now + CHECK_PERIOD;
+
+        self.forget_if_over(now);
+        match self {
+            DuplicateCheck::Off => {
+                *self = DuplicateCheck::NotLoaded(Box::new(Suspicion {
+                    failed: Lineage::from([any_session]),
+                    until,
+                    latest_messages_max: None,
+                }));
+            }
+            DuplicateCheck::NotLoaded(suspicion) => suspicion.include(any_session, until),
+            DuplicateCheck::Loaded(window) => window.suspicion.include(any_session, until),
+        }
+    }
+
     /// The sessions that the stream failed to resume, while duplicates are possible.
     pub fn failed(&self) -> &[Resumable] {
         match self {
@@ -158,6 +183,14 @@ pub struct Suspicion {
 impl Suspicion {
     fn is_over(&self, now: Instant) -> bool {
         now > self.until
+    }
+
+    fn include(&mut self, session: Resumable, until: Instant) {
+        self.until = self.until.max(until);
+        match self.failed.iter_mut().find(|one| one.jid == session.jid) {
+            Some(known) => known.since = known.since.min(session.since),
+            None => self.failed.push(session),
+        }
     }
 
     fn extend_for_attempt(&mut self, now: Instant) {

@@ -22,7 +22,7 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::fingerprint::{Key, parse_arrival_key, received_key};
+use super::fingerprint::{Key, parse_arrival_key, received_key, repeated_key};
 use super::{CHECK_PERIOD, PAGE_BYTES, RESEND_MAX_AGE};
 use crate::peers::messages;
 use crate::sessions::federation::InboundStreamEvent;
@@ -57,6 +57,8 @@ struct CheckPeriod {
     /// Whether only messages that were in transit between two homes can be duplicates. Those are the latest from their sender, so
     /// `load` reads fewer keys.
     is_between_members: bool,
+    /// Whether the client has announced its resends. The originals can then be from its account's other sessions.
+    is_announced: bool,
     /// The cached keys, by sender and recipient account. The recipient's address beside them is for `forget_account_keys`.
     recent_keys: HashMap<(BareJid, AccountId), (BareJid, RecentKeys), RandomState>,
 }
@@ -68,9 +70,18 @@ impl CheckPeriod {
             since: time.minus_seconds(RESEND_MAX_AGE.as_secs()),
             has_several_streams: streams > 1,
             is_between_members: false,
+            is_announced: false,
             recent_keys: HashMap::default(),
         }
     }
+}
+
+/// The archived messages whose keys a check period needs.
+struct KeySearch {
+    since: Timestamp,
+    /// The search ends with the page that reaches this number of keys.
+    wanted: usize,
+    is_announced: bool,
 }
 
 /// The state of the streams from one remote domain to one local domain.
@@ -114,10 +125,17 @@ impl ReportedPeriod {
         let is_by_session = reported.by > BY_STREAMS;
         // A session with a bare JID stands for an administrative operation, whose caller can repeat it after many other messages.
         let is_by_operation = is_by_session && from.is_bare();
+        let any_session = jid_digest(from.bare_str());
+        let is_announced = is_by_session
+            && !is_by_operation
+            && reported.failed.iter().any(|(jid, _)| *jid == any_session);
         let period = CheckPeriod {
             since,
             has_several_streams: reported.by == BY_STREAMS,
-            is_between_members: (is_by_session || reported.is_repeated()) && !is_by_operation,
+            is_between_members: (is_by_session || reported.is_repeated())
+                && !is_by_operation
+                && !is_announced,
+            is_announced,
             ..CheckPeriod::new(1, (now, since))
         };
         ReportedPeriod {
@@ -441,21 +459,23 @@ impl FederatedResends {
         account: AccountId,
         in_transit_max: usize,
     ) -> Result<(), eider_storage::Error> {
-        let period_bounds = |state: &mut State| {
+        let current_search = |state: &mut State| {
             let period = state.current_period(from, to, Instant::now())?;
-            Some((period.since, period.is_between_members))
+            Some(KeySearch {
+                since: period.since,
+                wanted: if period.is_between_members {
+                    in_transit_max
+                } else {
+                    RECENT_KEYS_MAX
+                },
+                is_announced: period.is_announced,
+            })
         };
-        let Some((since, is_between_members)) = period_bounds(&mut self.state.lock()) else {
+        let Some(search) = current_search(&mut self.state.lock()) else {
             return Ok(());
         };
-        let wanted = if is_between_members {
-            in_transit_max
-        } else {
-            RECENT_KEYS_MAX
-        };
-        let mut received = self
-            .read_archived_keys(from, account, since, wanted)
-            .await?;
+        let since = search.since;
+        let mut received = self.read_archived_keys(from, account, search).await?;
         // A message that the account does not archive leaves only its key in storage.
         let keys = (self.storage).archive_resend_keys(account, RECENT_KEYS_MAX as u32, since);
         received.extend(keys.await?.iter().filter_map(parse_arrival_key));
@@ -474,23 +494,22 @@ impl FederatedResends {
         Ok(())
     }
 
-    /// Reads from the archive the keys of about `wanted` of the latest messages that the account has received from `from`.
+    /// Reads from the archive the keys of the latest messages that the account has received from `from`.
     async fn read_archived_keys(
         &self,
         from: &Jid,
         account: AccountId,
-        since: Timestamp,
-        wanted: usize,
+        search: KeySearch,
     ) -> Result<RecentKeys, eider_storage::Error> {
         let filter = ArchiveFilter {
             with: Some((from.bare_str().to_owned(), None)),
-            start: Some(since),
+            start: Some(search.since),
             ..ArchiveFilter::default()
         };
         let mut page = PageRequest {
             direction: Direction::Backward,
             anchor: None,
-            limit: PAGE_MESSAGES.min(wanted as u32),
+            limit: PAGE_MESSAGES.min(search.wanted as u32),
             bytes_max: PAGE_BYTES,
             count_max: 0,
         };
@@ -500,10 +519,15 @@ impl FederatedResends {
             scanned += result.rows.len();
             page.anchor = result.rows.first().map(|oldest| oldest.pos);
             let incoming = result.rows.into_iter().filter(|row| !row.flags.outgoing);
-            keys.extend(
-                incoming.filter_map(|row| received_key(&Stanza::parse_stored(row.bytes).ok()?)),
-            );
-            let is_enough = keys.len() >= wanted || scanned >= RECENT_KEYS_MAX;
+            keys.extend(incoming.filter_map(|row| {
+                let stanza = Stanza::parse_stored(row.bytes).ok()?;
+                if search.is_announced {
+                    repeated_key(&stanza, from)
+                } else {
+                    received_key(&stanza)
+                }
+            }));
+            let is_enough = keys.len() >= search.wanted || scanned >= RECENT_KEYS_MAX;
             if result.complete || page.anchor.is_none() || is_enough {
                 return Ok(keys);
             }

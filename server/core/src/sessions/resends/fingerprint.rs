@@ -18,6 +18,7 @@ use std::num::NonZeroU64;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use eider_storage::{AccountId, ResendKey, Timestamp};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::{Child, Stanza};
@@ -191,6 +192,15 @@ pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<
 /// The key of a message from a remote server: a digest of sender, addressee, id and payload.
 pub fn received_key(stanza: &Stanza) -> Option<Key> {
     id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short_key)
+}
+
+/// The [`received_key`] that a message has when `sender` repeats it. An origin-id is valid in all sessions of an account, but a
+/// plain id is not.
+pub fn repeated_key(stanza: &Stanza, sender: &Jid) -> Option<Key> {
+    if origin_id(stanza).is_none() {
+        return received_key(stanza);
+    }
+    id_digest(stanza, jid_digest(sender.as_str())).map(short_key)
 }
 
 /// The key to store for a message from a remote server, if the account does not archive it.
