@@ -14,6 +14,7 @@ pub(crate) const SPEC: Spec = Spec {
     features: &[
         (Target::Server, ns::CARBONS),
         (Target::Server, ns::CARBONS_RULES),
+        (Target::Server, ns::EIDER_CARBONS),
     ],
     switch: Some(Feature::Carbons),
 };
@@ -27,7 +28,9 @@ pub fn routes() -> Vec<Route> {
         access: Access::Own,
         switch: Some(Feature::Carbons),
         handler: Handler::at_once(move |request| {
-            request.own_session()?.set_carbons(wanted);
+            let session = request.own_session()?;
+            session.set_own_carbons(request.payload.has("own", ns::EIDER_CARBONS));
+            session.set_carbons(wanted);
             Ok(None)
         }),
     };

@@ -362,6 +362,8 @@ namespaces! {
     EIDER_NOTIFY = "urn:eider:notify:0";
     /// Eider's own: a client announces that it sends messages again
     EIDER_RESEND = "urn:eider:resend:0";
+    /// Eider's own: carbon copies of a session's own messages
+    EIDER_CARBONS = "urn:eider:carbons:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357

@@ -228,7 +228,8 @@ impl LocalDelivery {
             let Some(entry) = entry else { return };
             let mut wrapped: Option<Stanza> = None;
             for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
-                if handle.full.as_str() == sender.as_str() {
+                let wants_id = handle.own_carbons() && stored.is_some_and(|stored| stored.archived);
+                if handle.full.as_str() == sender.as_str() && !wants_id {
                     continue;
                 }
                 let inner = wrapped

@@ -76,6 +76,7 @@ pub struct SessionHandle {
     weight: AtomicU32,
     priority: AtomicI16,
     carbons: AtomicBool,
+    own_carbons: AtomicBool,
     wants_roster_pushes: AtomicBool,
     wants_block_list_pushes: AtomicBool,
     may_block: AtomicBool,
@@ -146,6 +147,7 @@ impl SessionHandle {
             weight: AtomicU32::new(0),
             priority: AtomicI16::new(UNAVAILABLE),
             carbons: AtomicBool::new(false),
+            own_carbons: AtomicBool::new(false),
             wants_roster_pushes: AtomicBool::new(false),
             wants_block_list_pushes: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
@@ -324,6 +326,16 @@ impl SessionHandle {
     /// XEP-0280: whether the client has enabled carbons.
     pub fn carbons(&self) -> bool {
         self.carbons.load(Ordering::Acquire)
+    }
+
+    /// Whether its carbons include the archived messages that it sends itself.
+    pub fn own_carbons(&self) -> bool {
+        self.own_carbons.load(Ordering::Acquire)
+    }
+
+    /// This is not saved with the session. A client without the copy finds the stanza-id in the archive.
+    pub fn set_own_carbons(&self, wanted: bool) {
+        self.own_carbons.store(wanted, Ordering::Release);
     }
 
     /// Enables or disables carbons (XEP-0280 §4, §5).
