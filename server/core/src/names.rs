@@ -5,8 +5,11 @@
 
 use std::collections::HashMap;
 
+use eider_config::{Config, Feature};
 use eider_storage::{Error, StoredName};
+use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
 use eider_xmpp::payload::privacy::Traffic;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
@@ -14,6 +17,9 @@ use serde::Deserialize;
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::account::profile;
 use crate::account::reach::PrivacyList;
+
+/// A longer name in a vCard is cut.
+const CHOSEN_CHARACTERS_MAX: usize = 100;
 
 /// The part of a room's stored configuration that has its name.
 #[derive(Deserialize)]
@@ -43,6 +49,66 @@ pub fn visible<'a>(
         }
         Ok(names)
     })
+}
+
+/// Like [`visible`], for addresses that the viewer has chosen. It reveals no more than their vCards would, so rooms are left out.
+/// A person without another name has the one in her vCard, which takes a query each.
+pub fn of_people<'a>(
+    accounts: &'a AccountCache,
+    config: &'a Config,
+    viewer: &'a CachedAccount,
+    people: &'a [BareJid],
+) -> BoxFuture<'a, Result<HashMap<String, String>, Error>> {
+    Box::pin(async move {
+        let mut addresses = Vec::new();
+        for person in people {
+            let host = config.host(person.domain());
+            if host.is_some_and(|host| host.has(Feature::Vcard)) {
+                addresses.push(person.as_str().to_owned());
+            }
+        }
+
+        let mut names = HashMap::new();
+        let storage = accounts.storage();
+        for stored in storage.profile_names(Some(viewer.id), &addresses).await? {
+            let mut name = choose(accounts, viewer, &stored).await?;
+            if name.is_none() && stored.has_vcard {
+                name = in_vcard(accounts, viewer, &stored.address).await?;
+            }
+            if let Some(name) = name {
+                names.insert(stored.address, name);
+            }
+        }
+        Ok(names)
+    })
+}
+
+async fn in_vcard(
+    accounts: &AccountCache,
+    viewer: &CachedAccount,
+    address: &str,
+) -> Result<Option<String>, Error> {
+    let Ok(address) = BareJid::parse(address) else {
+        return Ok(None);
+    };
+    let Some(person) = accounts.load_local(&address).await? else {
+        return Ok(None);
+    };
+    let is_reachable = viewer.allows(&address.to_jid(), PrivacyList::Skip)
+        && person.allows(&viewer.bare().to_jid(), PrivacyList::Default(Traffic::Iq));
+    if !is_reachable {
+        return Ok(None);
+    }
+
+    let stored = accounts.storage().vcard_get(person.id).await?;
+    let Some(card) = stored.and_then(|stored| Element::parse_stored(stored.xml).ok()) else {
+        return Ok(None);
+    };
+    let name = ["FN", "NICKNAME"]
+        .into_iter()
+        .filter_map(|field| card.child_text(field, ns::VCARD))
+        .find(|name| !name.is_empty());
+    Ok(name.map(|name| name.chars().take(CHOSEN_CHARACTERS_MAX).collect()))
 }
 
 /// The one of an address's stored names that `viewer` sees.

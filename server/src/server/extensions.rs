@@ -239,6 +239,7 @@ fn account_routes(
         parts.ids.clone(),
     ));
     let mut routes = vcards.routes();
+    routes.push(eider_xep::names::route(&parts.cache));
     routes.extend(last.routes());
     routes.extend(archives.routes());
     let conversations = Conversations {

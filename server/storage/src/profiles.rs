@@ -60,6 +60,7 @@ pub struct StoredName {
     pub in_profile: Option<String>,
     /// Whether that account has a block list or privacy lists.
     pub has_lists: bool,
+    pub has_vcard: bool,
     /// The configuration, if the address is a room.
     pub room_config: Option<Vec<u8>>,
 }
@@ -214,11 +215,13 @@ pub trait Profiles: Sql {
         let localpart = format!("substr(item.value, 0, {at})");
         let domain = format!("substr(item.value, {at} + 1)");
         let sql = format!(
-            "SELECT item.value, c.name, p.name, coalesce(a.blocked <> '[]' OR a.privacy_lists IS NOT NULL, false), r.config
+            "SELECT item.value, c.name, p.name, coalesce(a.blocked <> '[]' OR a.privacy_lists IS NOT NULL, false), r.config,
+                    v.account IS NOT NULL
              FROM {items}
              LEFT JOIN roster c ON c.account = $1 AND c.jid = item.value
              LEFT JOIN account a ON a.host = {domain} AND a.localpart = {localpart}
              LEFT JOIN profile p ON p.account = a.id
+             LEFT JOIN vcard v ON v.account = a.id
              LEFT JOIN room r ON r.service = {domain} AND r.name = {localpart}"
         );
         let rows = self.select(statement!(sql, viewer, addresses)).await?;
@@ -229,6 +232,7 @@ pub trait Profiles: Sql {
                 in_profile: row.get(2)?,
                 has_lists: row.get(3)?,
                 room_config: row.get(4)?,
+                has_vcard: row.get(5)?,
             })
         })
     }

@@ -24,6 +24,7 @@ pub mod file_proxy;
 pub mod inbox;
 pub mod invisible;
 pub mod last_activity;
+pub mod names;
 pub mod pep;
 pub mod ping;
 pub mod preauth;

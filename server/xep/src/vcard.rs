@@ -25,7 +25,11 @@ pub(crate) const SPEC: Spec = Spec {
     version: "1.3.0",
     status: Status::Complete,
     note: "",
-    features: &[(Target::Server, ns::VCARD), (Target::Account, ns::VCARD)],
+    features: &[
+        (Target::Server, ns::VCARD),
+        (Target::Account, ns::VCARD),
+        (Target::Account, ns::EIDER_NAMES),
+    ],
     switch: Some(Feature::Vcard),
 };
 

@@ -364,6 +364,8 @@ namespaces! {
     EIDER_RESEND = "urn:eider:resend:0";
     /// Eider's own: carbon copies of a session's own messages
     EIDER_CARBONS = "urn:eider:carbons:0";
+    /// Eider's own: the names of several people in one request
+    EIDER_NAMES = "urn:eider:names:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357
