@@ -12,12 +12,13 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_core::sessions::outlet::Batch;
 use eider_storage::Error;
+use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::muc::sub::{self, Node, Nodes};
 use eider_xmpp::payload::stanza_id;
-use eider_xmpp::stanza::{Kind, MessageType, Stanza};
+use eider_xmpp::stanza::{Fragment, Kind, MessageType, Stanza};
 use foldhash::fast::RandomState;
 
 use super::random_id;
@@ -95,6 +96,23 @@ impl Room {
     pub(super) fn event(&self, node: Node, message: &Stanza) -> Stanza {
         let id = stanza_id::id_by(message, self.jid.as_str());
         sub::wrap(&self.jid, node, &id.unwrap_or_else(random_id), message)
+    }
+
+    /// Adds the sender's account to a message, as the archive does. A follower gets no presence from which to learn it.
+    fn with_sender(&self, message: &Stanza) -> Option<Stanza> {
+        let account = self.real_sender(message)?.bare();
+        // The nickname alone is no proof, because it can pass to somebody else.
+        let id = self.occupant_id(&account);
+        let is_sender = message
+            .children()
+            .any(|child| child.bytes == id.as_str().as_bytes());
+        if !is_sender {
+            return None;
+        }
+
+        let item = Element::new("item", ns::MUC_USER).with_attr("jid", account.as_str());
+        let sender: Fragment = Element::new("x", ns::MUC_USER).with_child(item).into();
+        Some(message.rewrite().append(&sender).build())
     }
 }
 
@@ -209,11 +227,16 @@ impl Task {
             return;
         };
         let message = &frame.forms.without_jid;
-        let publication = Publication {
+        let mut publication = Publication {
             position: frame.position,
             original: Some((message.clone(), room.real_sender(message))),
             ..Publication::new(node, room.event(node, message))
         };
+        if frame.position > 0
+            && let Some(named) = room.with_sender(message)
+        {
+            publication.with_jid = room.event(node, &named);
+        }
         self.publish(&publication).await;
     }
 
