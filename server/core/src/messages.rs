@@ -8,6 +8,7 @@ pub mod notices;
 pub mod pipeline;
 pub mod recent;
 pub mod retraction;
+mod selection;
 pub mod stanza_ids;
 pub mod versions;
 pub mod without_markers;

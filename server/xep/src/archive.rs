@@ -10,7 +10,7 @@ use bytes::Bytes;
 use eider_config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id, imported_time};
-use eider_core::messages::without_markers;
+use eider_core::messages::{versions, without_markers};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, STANZA_OVERHEAD_BYTES};
 use eider_storage::{
@@ -263,7 +263,9 @@ impl Archives {
         let requester = request.session.account.unwrap_or(request.owner);
         let limiter = self.limiter(requester, request.config.archive.queries_per_account);
         let _turn = limiter.acquire().await;
-        let found = if query.omits_markers {
+        let found = if let Some(ids) = &query.changes_of {
+            versions::changes_of(&*self.storage, request.owner, &filter, page, ids).await
+        } else if query.omits_markers {
             without_markers::query(&*self.storage, request.owner, &filter, page).await
         } else {
             self.storage

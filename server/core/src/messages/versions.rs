@@ -7,14 +7,16 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
-    Timestamp,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Direction, Error, PageRequest, Position,
+    Storage, Timestamp,
 };
 use eider_xmpp::ns;
 use eider_xmpp::payload::{retraction, stanza_id, visible};
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
 
 use super::recent::RecentMessages;
+use super::selection;
 
 /// The number of rows after a message that are searched for its corrections.
 pub const LATER_ROWS_MAX: u32 = 1_000;
@@ -119,6 +121,37 @@ pub async fn of_row(
         found.retain(|version| version.stanza.from() == sender.as_ref());
     }
     Ok(found)
+}
+
+/// One page of the stanzas that a client needs to update the messages with these ids: their corrections, retractions and
+/// reactions, and the messages that take over an id. Senders are not compared, because a client does that for every change.
+pub fn changes_of<'a>(
+    storage: &'a dyn Storage,
+    owner: AccountId,
+    filter: &'a ArchiveFilter,
+    page: PageRequest,
+    ids: &[String],
+) -> BoxFuture<'a, Result<ArchivePage, Error>> {
+    let mut ids: HashSet<String> = ids.iter().cloned().collect();
+    selection::query(storage, owner, filter, page, move |row| {
+        let Some(message) = Version::parse(row) else {
+            return false;
+        };
+        let own_ids = sender_ids(&message.stanza);
+        if corrected_id(&message.stanza).is_some_and(|id| ids.contains(&id)) {
+            ids.extend(own_ids);
+            return true;
+        }
+
+        let target = retraction::target(&message.stanza).or_else(|| reacted_id(&message.stanza));
+        target.is_some_and(|id| ids.contains(&id))
+            || (own_ids.iter().any(|id| ids.contains(id)) && message.can_take_over_id())
+    })
+}
+
+fn reacted_id(message: &Stanza) -> Option<String> {
+    let reactions = message.find("reactions", ns::REACTIONS)?;
+    reactions.attr("id").map(Cow::into_owned)
 }
 
 /// The messages that follow a row and have its sender, newest first.

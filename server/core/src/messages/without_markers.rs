@@ -1,9 +1,7 @@
 //! Reads an archive without its read markers (XEP-0333) and receipts (XEP-0184). In a large group they outnumber the messages.
-//!
-//! Archive rows do not record what they contain, so the markers are read and then left out.
 
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Direction, Error, PageRequest, Storage,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Error, PageRequest, Storage,
 };
 use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
@@ -11,10 +9,7 @@ use eider_xmpp::payload::visible::{is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-/// The most rows that are read for one page.
-const SCANNED_ROWS_MAX: usize = 10_000;
-/// The most rows in one query. The first query is only as large as the page, which is enough for an archive without markers.
-const BATCH_ROWS_MAX: u32 = 1_000;
+use super::selection;
 
 /// Whether a row is only a marker or a receipt.
 pub fn is_marker(row: &ArchivedRow) -> bool {
@@ -26,57 +21,12 @@ pub fn is_marker(row: &ArchivedRow) -> bool {
     })
 }
 
-/// Like `Archive::archive_query`, but without markers and without a count. After 10,000 rows the page ends early with the last of
-/// them, even if that is a marker, so that the next page can start there.
+/// One page without markers, within the limits of `selection::query`.
 pub fn query<'a>(
     storage: &'a dyn Storage,
     owner: AccountId,
     filter: &'a ArchiveFilter,
     page: PageRequest,
 ) -> BoxFuture<'a, Result<ArchivePage, Error>> {
-    Box::pin(async move {
-        let mut found = ArchivePage::default();
-        let mut batch = PageRequest {
-            limit: page.limit.min(BATCH_ROWS_MAX),
-            count_max: 0,
-            ..page
-        };
-        let mut scanned = 0;
-        let mut bytes = 0;
-        let mut is_full = page.limit == 0;
-        while !is_full && !found.complete {
-            let mut read = match storage.archive_query(owner, filter, &batch).await {
-                Ok(read) => read,
-                // The newer messages can be shown while the archive database with the older ones is unavailable.
-                Err(_) if !found.rows.is_empty() => break,
-                Err(error) => return Err(error),
-            };
-            found.complete = read.complete;
-            is_full = read.rows.is_empty();
-            if page.direction == Direction::Backward {
-                read.rows.reverse();
-            }
-            for row in read.rows {
-                scanned += 1;
-                batch.anchor = Some(row.pos);
-                if scanned < SCANNED_ROWS_MAX && is_marker(&row) {
-                    continue;
-                }
-                if is_full {
-                    found.complete = false;
-                    break;
-                }
-                bytes += row.bytes.len() as u64;
-                found.rows.push(row);
-                is_full = found.rows.len() >= page.limit as usize
-                    || bytes >= page.bytes_max
-                    || scanned >= SCANNED_ROWS_MAX;
-            }
-            batch.limit = (batch.limit * 4).min(BATCH_ROWS_MAX);
-        }
-        if page.direction == Direction::Backward {
-            found.rows.reverse();
-        }
-        Ok(found)
-    })
+    selection::query(storage, owner, filter, page, |row| !is_marker(row))
 }

@@ -12,6 +12,8 @@ use crate::{boolean, ns};
 pub const FULLTEXT: &str = "{urn:xmpp:fulltext:0}fulltext";
 /// Eider's own field, which leaves out read markers and receipts.
 const OMIT_MARKERS: &str = "{urn:eider:mam:0}omit-markers";
+/// Eider's own field, which selects the changes of some messages.
+const CHANGES_OF: &str = "{urn:eider:mam:0}changes-of";
 
 /// The most ids that one query may name.
 pub const MAX_IDS: usize = 256;
@@ -43,6 +45,8 @@ pub struct Query {
     pub text: Option<String>,
     /// Whether messages that are only a read marker or a receipt are left out.
     pub omits_markers: bool,
+    /// Only the corrections, retractions and reactions that name one of these ids.
+    pub changes_of: Option<Vec<String>>,
     /// §4.3.4: the page is sent newest first.
     pub flip: bool,
     /// XEP-0059's `<set/>`.
@@ -116,6 +120,12 @@ impl Query {
                 }
                 self.text = text.map(str::to_owned);
             }
+            CHANGES_OF => {
+                if values.len() > MAX_IDS {
+                    return Err(Error::Value("changes-of"));
+                }
+                self.changes_of = Some(values.to_vec());
+            }
             OMIT_MARKERS => {
                 self.omits_markers = match single(values, "omit-markers")? {
                     Some(text) => boolean::parse(text).ok_or(Error::Value("omit-markers"))?,
@@ -161,7 +171,8 @@ pub fn query_form(fulltext: bool) -> Element {
         .with_child(field("end", "text-single"))
         .with_child(field("before-id", "text-single"))
         .with_child(field("after-id", "text-single"))
-        .with_child(field("ids", "list-multi").with_child(open))
+        .with_child(field("ids", "list-multi").with_child(open.clone()))
+        .with_child(field(CHANGES_OF, "list-multi").with_child(open))
         .with_child(field(OMIT_MARKERS, "boolean"))
         .with_children(fulltext.then(|| field(FULLTEXT, "text-single")));
     Element::new("query", ns::MAM).with_child(form)
