@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use eider_config::Config;
-use eider_core::account::invitations::{Error, Invitation, Kind};
+use eider_core::account::invitations::{Error, Invitation, Kind, Names};
 use eider_core::account::{assigned_names, profile};
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::{BareJid, localpart_from_name};
@@ -52,13 +52,10 @@ pub async fn submit(
         return landing(&pages, &visitor, &invitation, &form, Some(problem)).await;
     }
     let is_new = !is_reset || invitations.is_first_password(&invitation).await;
-    let (done, display_name) = if is_reset {
-        (invitations.reset(&token, password, peer).await, "")
+    let done = if is_reset {
+        invitations.reset(&token, password, peer).await
     } else {
-        (
-            sign_up(&pages, &visitor, &invitation, &form, password).await,
-            form.get("display_name"),
-        )
+        sign_up(&pages, &visitor, &invitation, &form, password).await
     };
     let account = match done {
         Ok(account) => account,
@@ -74,9 +71,9 @@ pub async fn submit(
             .await;
         }
     };
-    let room = invitations.welcome(&account, display_name).await;
+    let room = invitations.first_room(&account).await;
     let room = room.unwrap_or_else(|error| {
-        tracing::warn!(%account, %error, "cannot store an invited account's name, or find its room");
+        tracing::warn!(%account, %error, "cannot find an invited account's room");
         None
     });
     let button = chat::button(&pages, texts, &account, password, room.as_deref());
@@ -114,19 +111,26 @@ async fn sign_up(
         &invitation.token,
         visitor.address.ip(),
     );
-    // Phone keyboards add a space after a completed word.
-    let entered = form.get("name").trim();
-    if !entered.is_empty() || invitation.name.is_some() {
+    let entered = Names {
+        // Phone keyboards add a space after a completed word.
+        user: form.get("name").trim(),
+        display: form.get("display_name"),
+    };
+    if !entered.user.is_empty() || invitation.name.is_some() {
         return invitations.redeem(token, entered, password, peer).await;
     }
-    let base = localpart_from_name(form.get("display_name"));
+    let base = localpart_from_name(entered.display);
     for number in 1..=NAME_ATTEMPTS {
         let name = if number == 1 {
             base.clone()
         } else {
             format!("{base}{number}")
         };
-        match invitations.redeem(token, &name, password, peer).await {
+        let names = Names {
+            user: &name,
+            display: entered.display,
+        };
+        match invitations.redeem(token, names, password, peer).await {
             Err(Error::NameTaken) => {}
             done => return done,
         }

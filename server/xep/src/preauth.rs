@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use eider_base::metrics::Metrics;
 use eider_config::{ConfigWatch, Feature, Inviters};
-use eider_core::account::invitations::{Error, Invitation, Invitations};
+use eider_core::account::invitations::{Error, Invitation, Invitations, Names};
 use eider_net::stream::{BeforeLogin, Registrar, RegistrationService};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -186,10 +186,14 @@ impl Stream {
             let text = format!("this invitation is for the user name {name}");
             return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
         }
-        let accepted =
-            self.shared
-                .invitations
-                .accept(invitation, &username, &password, self.peer.ip());
+        let names = Names {
+            user: &username,
+            display: "",
+        };
+        let accepted = self
+            .shared
+            .invitations
+            .accept(invitation, names, &password, self.peer.ip());
         accepted.await.map_err(|error| stanza_error(&error))?;
         Ok(None)
     }

@@ -75,6 +75,14 @@ pub struct NewInvitation<'a> {
     pub valid_for: Option<Duration>,
 }
 
+/// The names that an invitee has entered. Either can be empty.
+#[derive(Clone, Copy, Default)]
+pub struct Names<'a> {
+    /// Ignored if the invitation has a user name.
+    pub user: &'a str,
+    pub display: &'a str,
+}
+
 /// Why an invitation was not created or redeemed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -321,20 +329,20 @@ impl Invitations {
         Ok(with_token(&config, record, token))
     }
 
-    /// Creates an account with a token. `name` is ignored if the invitation has a name.
+    /// Creates an account with a token.
     ///
     /// # Errors
     /// If the token, the name or the password cannot be used, or the database or the account's home fails.
     pub async fn redeem(
         &self,
         token: &str,
-        name: &str,
+        names: Names<'_>,
         password: &str,
         peer: IpAddr,
     ) -> Result<BareJid, Error> {
         match self.find(token).await? {
             invitation if invitation.kind == Kind::Reset => Err(Error::Invalid),
-            invitation => self.accept(&invitation, name, password, peer).await,
+            invitation => self.accept(&invitation, names, password, peer).await,
         }
     }
 
@@ -345,7 +353,8 @@ impl Invitations {
     pub async fn reset(&self, token: &str, password: &str, peer: IpAddr) -> Result<BareJid, Error> {
         match self.find(token).await? {
             invitation if invitation.kind == Kind::Reset => {
-                self.accept(&invitation, "", password, peer).await
+                self.accept(&invitation, Names::default(), password, peer)
+                    .await
             }
             _ => Err(Error::Invalid),
         }
@@ -358,13 +367,16 @@ impl Invitations {
     pub fn accept<'a>(
         &'a self,
         invitation: &'a Invitation,
-        name: &'a str,
+        names: Names<'a>,
         password: &'a str,
         peer: IpAddr,
     ) -> BoxFuture<'a, Result<BareJid, Error>> {
         Box::pin(async move {
             let config = self.config();
-            let jid = address(invitation.name.as_deref().unwrap_or(name), &invitation.host)?;
+            let jid = address(
+                invitation.name.as_deref().unwrap_or(names.user),
+                &invitation.host,
+            )?;
             if invitation.name.is_none() && !self.is_free(&config, &jid).await? {
                 return Err(Error::NameTaken);
             }
@@ -389,8 +401,11 @@ impl Invitations {
                 return Err(Error::Invalid);
             }
             let (this, invitation) = (self.clone(), invitation.clone());
-            run_to_completion(async move { this.apply(config, invitation, jid, change).await })
-                .await
+            let profile = profile::chosen(names.display);
+            run_to_completion(
+                async move { this.apply(config, invitation, jid, change, profile).await },
+            )
+            .await
         })
     }
 
@@ -406,6 +421,7 @@ impl Invitations {
         }: Invitation,
         jid: BareJid,
         change: Change,
+        profile: Profile,
     ) -> Result<BareJid, Error> {
         let what = change.done();
         let changed = self.changes.redeem(config, &jid, change, id.clone()).await;
@@ -417,6 +433,14 @@ impl Invitations {
         })?;
         // Tests can crash the process here. It does nothing in release builds.
         fault::reached(Point::InvitationRedeemed);
+
+        // Clients ask for the name as soon as they learn of a new contact, and keep the answer.
+        if profile.name.is_some()
+            && let Err(error) = self.store_profile(&jid, profile).await
+        {
+            tracing::warn!(account = %jid, %error, "cannot store an invited account's name");
+        }
+
         if creator == Some(Creator::named(FIRST_LINK_CREATOR))
             && let Err(error) = Mark::FirstLink(&Account::of(&jid))
                 .set(&*self.storage)
@@ -440,6 +464,11 @@ impl Invitations {
             self.changes.presence.finish_invitation(&pending).await;
         }
         Ok(jid)
+    }
+
+    async fn store_profile(&self, account: &BareJid, profile: Profile) -> Result<(), Error> {
+        let id = changes::id(&*self.storage, &Account::of(account)).await?;
+        Ok(self.changes.set_profile(account, id, profile).await?)
     }
 
     /// Whether a reset link is for an account that nobody has logged in to yet.
@@ -470,21 +499,12 @@ impl Invitations {
             .is_some_and(|account| account.created_at > since)
     }
 
-    /// Gives an invited account the display name that its user has entered, if any. Returns its first group's room.
+    /// The room that the web client opens for an invited account.
     ///
     /// # Errors
     /// If the account is gone, or the database fails.
-    pub async fn welcome(
-        &self,
-        account: &BareJid,
-        display_name: &str,
-    ) -> Result<Option<String>, Error> {
+    pub async fn first_room(&self, account: &BareJid) -> Result<Option<String>, Error> {
         let id = changes::id(&*self.storage, &Account::of(account)).await?;
-        if !display_name.is_empty() && self.storage.profile_get(id).await? == Profile::default() {
-            self.changes
-                .set_profile(account, id, profile::chosen(display_name))
-                .await?;
-        }
         Ok(self.changes.first_room(id).await?)
     }
 
