@@ -144,6 +144,38 @@ async fn with_anna(config: &str) -> Result<Server> {
 }
 
 #[tokio::test]
+async fn a_link_from_the_account_page_can_include_a_room() -> Result<()> {
+    const ROOM: &str = "family@conference.localhost";
+    const OTHER: &str = "staff@conference.localhost";
+    let server = with_anna(EVERYONE_INVITES).await?;
+    server.add_accounts(&["bert".to_owned()], PASSWORD).await?;
+    server.json_rows(&["room", "create", OTHER, "--owner", "bert@localhost"])?;
+    server.json_rows(&["room", "create", ROOM, "--owner", "anna@localhost"])?;
+    server.json_rows(&["room", "set", ROOM, "membersonly=1", "roomname=<Bergs>"])?;
+
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &[ROOM, "&lt;Bergs&gt;"]).lacks(OTHER);
+    let refused = act(&server, page.ticket()?, &format!("invite&room={OTHER}")).await?;
+    refused.expect(403, &[]).lacks("/invite/");
+
+    let created = act(&server, page.ticket()?, &format!("invite&room={ROOM}")).await?;
+    let path = format!("/invite/{}", created.between("/invite/", '<')?);
+    get(&server, &path, "")
+        .await?
+        .expect(200, &["&lt;Bergs&gt;"]);
+    let form = format!("display_name=Carla&{}", password_fields(PASSWORD));
+    post(&server, &path, &form)
+        .await?
+        .expect(200, &["carla@localhost"]);
+
+    let members = server.json_rows(&["room", "affiliations", ROOM])?;
+    ensure!(format!("{members:?}").contains("carla@localhost"));
+    let accounts = server.json_rows(&["user", "list"])?;
+    ensure!(accounts.iter().any(|one| one["name"] == "Carla"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Result<()> {
     let server = with_anna("logging.level = 'debug'").await?;
     let path = link(&server, &["invite", "--from", "anna@localhost"])?;

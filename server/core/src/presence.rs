@@ -41,7 +41,9 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard;
 use eider_xmpp::stanza::{Child, Fragment, PresenceType, Stanza};
-pub use extensions::{PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence};
+pub use extensions::{
+    InvitableRoom, PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence,
+};
 use futures_util::future::BoxFuture;
 use last_activity::LastActivities;
 use recent::Recent;

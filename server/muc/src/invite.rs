@@ -13,8 +13,20 @@ use smallvec::SmallVec;
 use crate::affiliation::Entry;
 use crate::blocking::Party;
 use crate::change::{Change, RankChanges, Update};
+use crate::config::RoomConfig;
 use crate::room::{Effect, Effects, Incoming, Notification, Room};
 use crate::{nick, refuse};
+
+impl RoomConfig {
+    /// The lowest affiliation that may invite.
+    pub(crate) fn affiliation_to_invite(&self) -> Affiliation {
+        match (self.members_only, self.open_invitations) {
+            (true, false) => Affiliation::Admin,
+            (true, true) => Affiliation::Member,
+            (false, _) => Affiliation::None,
+        }
+    }
+}
 
 impl Room {
     /// Builds a message from the room itself to a user.
@@ -78,12 +90,7 @@ impl Room {
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let inviter = self.participant(input)?;
-        let min_affiliation = match (self.config.members_only, self.config.open_invitations) {
-            (true, false) => Affiliation::Admin,
-            (true, true) => Affiliation::Member,
-            (false, _) => Affiliation::None,
-        };
-        if inviter.affiliation < min_affiliation {
+        if inviter.affiliation < self.config.affiliation_to_invite() {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let mut ranks = RankChanges {

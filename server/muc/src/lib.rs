@@ -32,6 +32,7 @@ mod hats;
 mod hidden_history;
 mod history;
 pub mod importing;
+mod invitation_links;
 mod invite;
 mod iq;
 mod loading;

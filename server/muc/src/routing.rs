@@ -10,8 +10,9 @@ use std::sync::{Arc, Weak};
 use eider_base::errors::unconfirmed;
 use eider_core::messages::writer::Stored;
 use eider_core::peers::{handled, messages};
-use eider_core::presence::{RoomOrder, RoomPresence};
+use eider_core::presence::{InvitableRoom, RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
+use eider_storage::AccountId;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -183,6 +184,30 @@ impl RoomPresence for WeakRooms {
                 // The last argument identifies the session that made the change. It is 0 because no session did.
                 rooms.subscriptions_changed(room, accounts, 0).await;
             }
+        })
+    }
+
+    fn invitable<'a>(
+        &'a self,
+        inviter: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<InvitableRoom>, eider_storage::Error>> {
+        Box::pin(async move {
+            match self.0.upgrade().map(Rooms) {
+                Some(rooms) => rooms.invitable(inviter).await,
+                None => Ok(Vec::new()),
+            }
+        })
+    }
+
+    fn invite_by_link<'a>(
+        &'a self,
+        room: AccountId,
+        inviter: &'a BareJid,
+        invitee: &'a BareJid,
+    ) -> BoxFuture<'a, Option<()>> {
+        Box::pin(async move {
+            let rooms = Rooms(self.0.upgrade()?);
+            rooms.invite_by_link(room, inviter, invitee).await
         })
     }
 

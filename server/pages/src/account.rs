@@ -124,7 +124,7 @@ pub async fn submit(
         }
     };
     let done = match action {
-        "invite" => session.invite().await,
+        "invite" => session.invite(form.get("room")).await,
         "search" => {
             let set = user_search::set(&pages, &session.account, form.get("listed")).await;
             set.map_err(|error| Problem::unavailable(texts, &error))
@@ -330,10 +330,11 @@ impl<'a> Session<'a> {
     }
 
     /// Creates an invitation, and returns the section that shows it.
-    async fn invite(&self) -> Result<Html, Problem> {
+    async fn invite(&self, room: &str) -> Result<Html, Problem> {
         let texts = self.visitor.texts;
         let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
-        let created = invitations.invite(&self.account, Some(peer)).await;
+        let room = (!room.is_empty()).then_some(room);
+        let created = invitations.invite(&self.account, Some(peer), room).await;
         let invitation = created.map_err(|error| invite::explain(texts, error))?;
         let link = invitation.link.unwrap_or(invitation.uri);
         Ok(html!(
@@ -489,8 +490,12 @@ impl<'a> Session<'a> {
         };
         let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
         if invitations.may_invite(&self.account, Some(peer)).await {
-            let hint = html!("<p>{hint}</p>", hint = texts.invite_hint);
-            let form = self.form("invite", hint, &texts.create_invitation);
+            let mut fields = vec![html!("<p>{hint}</p>", hint = texts.invite_hint)];
+            match invite::room_field(self.pages, texts, &self.account).await {
+                Ok(field) => fields.push(field),
+                Err(failure) => problem = problem.or(Some(failure)),
+            }
+            let form = self.form("invite", Html::from_iter(fields), &texts.create_invitation);
             parts.push(section(&texts.invite, form));
         }
         match self.devices().await {

@@ -71,7 +71,7 @@ pub async fn submit(
             .await;
         }
     };
-    let room = invitations.first_room(&account).await;
+    let room = invitations.first_room(&invitation, &account).await;
     let room = room.unwrap_or_else(|error| {
         tracing::warn!(%account, %error, "cannot find an invited account's room");
         None
@@ -222,8 +222,10 @@ async fn landing(
             section(&texts.sign_up_here, form),
             app_section(visitor, invitation),
         ];
+        let room = room_note(pages, texts, invitation).await;
         let body = html!(
-            "<p>{about}</p>{choices}{scan}{validity}",
+            "<p>{about}</p>{room}{choices}{scan}{validity}",
+            room = room,
             about = texts.about.with("host", &invitation.host),
             choices = Html::from_iter(choices),
             scan = scan_section(texts, invitation),
@@ -236,6 +238,40 @@ async fn landing(
         response.headers_mut().insert(header::LINK, link);
     }
     response
+}
+
+async fn room_note(pages: &Pages, texts: &Texts, invitation: &Invitation) -> Html {
+    let Ok(Some(room)) = pages.parts.invitations.room_of(invitation).await else {
+        return Html::default();
+    };
+    html!(
+        "<p>{text}</p>",
+        text = texts.invited_to_room.with("name", &room.name)
+    )
+}
+
+/// The account page's field for the room of a new invitation. It is empty if the inviter has no such room.
+pub async fn room_field(pages: &Pages, texts: &Texts, inviter: &BareJid) -> Result<Html, Problem> {
+    let rooms = pages.parts.invitations.rooms(inviter).await;
+    let mut rooms = rooms.map_err(|error| explain(texts, error))?;
+    if rooms.is_empty() {
+        return Ok(Html::default());
+    }
+
+    rooms.sort_by_cached_key(|room| room.name.to_lowercase());
+    let options = Html::from_iter(rooms.iter().map(|room| {
+        html!(
+            "<option value='{jid}'>{name}</option>",
+            jid = room.jid.as_str(),
+            name = room.name
+        )
+    }));
+    Ok(html!(
+        "<label>{label}<select name='room'><option value=''>{none}</option>{options}</select></label>",
+        label = texts.invite_to_room,
+        none = texts.no_room,
+        options = options,
+    ))
 }
 
 fn app_section(visitor: &Visitor, invitation: &Invitation) -> Html {

@@ -55,7 +55,7 @@ pub struct InvitationRecord {
     pub terms: InvitationTerms,
 }
 
-/// The parts of an invitation that only an administrator can set.
+/// The optional parts of an invitation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct InvitationTerms {
     /// The shared groups that new accounts join.
@@ -64,6 +64,8 @@ pub struct InvitationTerms {
     pub extra_uses: u32,
     /// A note for administrators.
     pub note: Option<String>,
+    /// The room into which the inviter also invites.
+    pub room: Option<AccountId>,
 }
 
 /// Adds the shared group `$3` of the host `$2` to the invitation `$1`, if that group exists.
@@ -97,6 +99,8 @@ pub struct PendingContact {
     pub invitee: String,
     /// Whether the invitee created an account with the token, as opposed to sending it in a subscription request.
     pub has_registered: bool,
+    /// The room into which the invitee is still to be invited.
+    pub room: Option<AccountId>,
 }
 
 /// The condition, in the SQL of both engines, that a row is unused and its account is not disabled.
@@ -214,13 +218,14 @@ pub trait Invitations: Sql {
 
     /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.
     async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
-        let sql = "SELECT id, inviter, contact, state = 1 FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
+        let sql = "SELECT id, inviter, contact, state = 1, room FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
         self.select(statement!(sql, limit)).await?.all(|row| {
             Ok(PendingContact {
                 id: row.get(0)?,
                 inviter: row.get(1)?,
                 invitee: row.get(2)?,
                 has_registered: row.get(3)?,
+                room: row.get(4)?,
             })
         })
     }
@@ -249,7 +254,7 @@ pub trait Invitations: Sql {
 
 const SELECT: &str = "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
                       (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
-                      created_by, creator_account, creator_token FROM invitation";
+                      created_by, creator_account, creator_token, room FROM invitation";
 
 fn read_invitation(row: &Row) -> Result<InvitationRecord, Error> {
     Ok(InvitationRecord {
@@ -272,6 +277,7 @@ fn read_invitation(row: &Row) -> Result<InvitationRecord, Error> {
         terms: InvitationTerms {
             extra_uses: row.get(8)?,
             note: row.get(9)?,
+            room: row.get(14)?,
             groups: split_names(row.get(10)?),
         },
     })

@@ -108,6 +108,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("invitation", "created_by", "NULL"),
     ("invitation", "creator_account", "NULL"),
     ("invitation", "creator_token", "NULL"),
+    ("invitation", "room", "NULL"),
 ];
 
 /// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.

@@ -154,6 +154,7 @@ impl InvitationCreate {
             groups: self.groups.clone(),
             extra_uses: uses - 1,
             note,
+            room: None,
         })
     }
 }

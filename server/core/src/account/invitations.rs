@@ -4,8 +4,9 @@
 //!
 //! There are three kinds. `Account` creates an account, `Contact` also makes the invitee a contact of the inviter, and `Reset`
 //! sets a new password. The *creator* is the user, operator or API token that created the link. `Rights` and `Grants` check that
-//! the creator may still do so, each time the link is used. The *terms* are its groups, number of uses and note.
+//! the creator may still do so, each time the link is used. The *terms* are its groups, room, number of uses and note.
 
+mod rooms;
 pub(crate) mod token;
 
 use std::net::IpAddr;
@@ -182,7 +183,7 @@ impl Invitations {
         matches!(mark, Ok(Some(_)))
     }
 
-    /// Creates a contact invitation for an authenticated user.
+    /// Creates a contact invitation for an authenticated user. `room` is the address of a room that it also invites into.
     ///
     /// # Errors
     /// If the user may not invite or has reached the limit, or if the database fails.
@@ -190,10 +191,17 @@ impl Invitations {
         &self,
         inviter: &BareJid,
         address: Option<IpAddr>,
+        room: Option<&str>,
     ) -> Result<Invitation, Error> {
         if !self.may_invite(inviter, address).await {
             return Err(Error::NotAllowed);
         }
+
+        let mut terms = InvitationTerms::default();
+        if let Some(room) = room {
+            terms.room = Some(self.check_room(inviter, room).await?);
+        }
+
         let is_admin = self.may_manage(inviter.domain(), inviter, address);
         let limit = if is_admin {
             u32::MAX
@@ -217,7 +225,7 @@ impl Invitations {
             inviter: Some(inviter),
             valid_for: None,
         };
-        self.store(new, InvitationTerms::default(), limit).await
+        self.store(new, terms, limit).await
     }
 
     /// Creates an invitation for an administrator. A password reset link replaces the account's earlier one.
@@ -460,6 +468,7 @@ impl Invitations {
                 inviter: inviter.to_owned(),
                 invitee: jid.as_str().to_owned(),
                 has_registered: true,
+                room: terms.room,
             };
             self.changes.presence.finish_invitation(&pending).await;
         }
@@ -497,15 +506,6 @@ impl Invitations {
             .ok()
             .flatten()
             .is_some_and(|account| account.created_at > since)
-    }
-
-    /// The room that the web client opens for an invited account.
-    ///
-    /// # Errors
-    /// If the account is gone, or the database fails.
-    pub async fn first_room(&self, account: &BareJid) -> Result<Option<String>, Error> {
-        let id = changes::id(&*self.storage, &Account::of(account)).await?;
-        Ok(self.changes.first_room(id).await?)
     }
 
     /// Makes inviters and invitees contacts if a crash or an outage has prevented that. It runs until it is dropped.

@@ -103,6 +103,16 @@ pub struct RoomChange {
     pub subscriptions: Vec<(String, Option<String>)>,
 }
 
+/// A room that a user may include in an invitation link.
+#[derive(Debug, Clone)]
+pub struct InvitableRoom {
+    pub id: AccountId,
+    pub jid: BareJid,
+    /// Its name, or its address if it has none.
+    pub name: String,
+    pub is_members_only: bool,
+}
+
 /// The interface through which presence handling calls the group chat service (XEP-0045).
 pub trait RoomPresence: Send + Sync {
     /// Handles a session's presence to a room or one of its occupants. May wait for the room, but not for clients.
@@ -119,6 +129,18 @@ pub trait RoomPresence: Send + Sync {
     ) -> BoxFuture<'a, ()>;
     /// Destroys or changes a room for a server administrator, and waits until that is done.
     fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()>;
+    /// The rooms that an account may include in an invitation link.
+    fn invitable<'a>(
+        &'a self,
+        inviter: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<InvitableRoom>, eider_storage::Error>>;
+    /// Invites the user of a link into its room, if the inviter still may. Returns `None` if the attempt should be repeated.
+    fn invite_by_link<'a>(
+        &'a self,
+        room: AccountId,
+        inviter: &'a BareJid,
+        invitee: &'a BareJid,
+    ) -> BoxFuture<'a, Option<()>>;
 }
 
 impl super::Presence {

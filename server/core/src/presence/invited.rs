@@ -55,6 +55,7 @@ impl Presence {
             return Ok(false);
         };
         let found = usable(&*self.storage, config, &id).await?;
+        let room = found.as_ref().and_then(|found| found.terms.room);
         let is_valid = found.is_some_and(|found| found.expires_at > clock::timestamp());
         let (storage, invitee) = (&self.storage, from.as_str());
         if !is_valid || !storage.invitation_subscribe(&id, inviter, invitee).await? {
@@ -66,6 +67,7 @@ impl Presence {
             inviter: to.as_str().to_owned(),
             invitee: invitee.to_owned(),
             has_registered: false,
+            room,
         });
         Ok(true)
     }
@@ -91,18 +93,26 @@ impl Presence {
         }
     }
 
-    /// Makes the inviter and the invitee contacts. Returns `None` if the database or another member has failed.
+    /// Makes the inviter and the invitee contacts, and invites into the link's room. Returns `None` if the database or another
+    /// member has failed.
     async fn connect(self: &Arc<Self>, pending: &PendingContact) -> Option<()> {
         let inviter = BareJid::parse(&pending.inviter).ok()?;
         let invitee = BareJid::parse(&pending.invitee).ok()?;
-        if !pending.has_registered {
-            return self.add_contact(&inviter, &invitee, false).await.map(drop);
-        }
-        // A subscription for a removed account would benefit the next owner of its name.
-        let name = invitee.localpart().unwrap_or_default();
-        let account = self.storage.account_id(invitee.domain(), name).await.ok()?;
-        if account.is_some() {
+        if pending.has_registered {
+            // A subscription for a removed account would benefit the next owner of its name.
+            let name = invitee.localpart().unwrap_or_default();
+            let account = self.storage.account_id(invitee.domain(), name).await.ok()?;
+            if account.is_none() {
+                return Some(());
+            }
             self.make_contacts(&inviter, &invitee).await?;
+        } else {
+            self.add_contact(&inviter, &invitee, false).await?;
+        }
+
+        if let Some(room) = pending.room {
+            let rooms = self.room_service()?;
+            rooms.invite_by_link(room, &inviter, &invitee).await?;
         }
         Some(())
     }

@@ -15,4 +15,7 @@ CREATE INDEX reported_message_age ON reported_message (host, at);
 -- Whether a token is refused while its creator's account is disabled. It is 0 if an older version created the token.
 ALTER TABLE api_token ADD COLUMN can_pause INTEGER NOT NULL DEFAULT 0;
 
+-- The id of the room into which an invitation also invites. The room may no longer exist.
+ALTER TABLE invitation ADD COLUMN room INTEGER;
+
 INSERT INTO meta (key, value) VALUES ('schema/44/usable_from', CAST('39' AS BLOB)) ON CONFLICT DO NOTHING;

@@ -40,8 +40,8 @@ async fn add(
         lock(pooled, account).await?;
     }
     let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-                   created_by, creator_account, creator_token)
-               SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11, $12, $13, $14
+                   created_by, creator_account, creator_token, room)
+               SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11, $12, $13, $14, $15
                WHERE (SELECT count(*) FROM invitation WHERE account = $5 AND kind <> 2 AND expires_at > $7) < $9
                RETURNING id";
     let creator = new.creator.as_ref();
@@ -59,7 +59,8 @@ async fn add(
         .bind(&new.terms.note)
         .bind(creator.map(|creator| creator.name.as_str()))
         .bind(creator.and_then(|creator| creator.account).map(|id| id.0))
-        .bind(creator.and_then(|creator| creator.token.as_deref()));
+        .bind(creator.and_then(|creator| creator.token.as_deref()))
+        .bind(new.terms.room.map(|room| room.0));
     if pooled.optional(statement).await?.is_none() {
         return Ok(false);
     }

@@ -24,8 +24,8 @@ impl Invitations for Sqlite {
         let new = new.clone();
         // Nothing is inserted if the inviter already has `limit` unexpired invitations, including used ones.
         let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-                       created_by, creator_account, creator_token)
-                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14
+                       created_by, creator_account, creator_token, room)
+                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14, ?15
                    WHERE (SELECT count(*) FROM invitation WHERE account = ?5 AND kind <> 2 AND expires_at > ?7) < ?9";
         self.write(move |connection| {
             let creator = new.creator.as_ref();
@@ -43,7 +43,8 @@ impl Invitations for Sqlite {
                 new.terms.note,
                 creator.map(|creator| &creator.name),
                 creator.and_then(|creator| creator.account).map(|id| id.0),
-                creator.and_then(|creator| creator.token.as_ref())
+                creator.and_then(|creator| creator.token.as_ref()),
+                new.terms.room.map(|room| room.0)
             ];
             if execute(connection, sql, values)? == 0 {
                 return Ok(false);

@@ -290,6 +290,7 @@ pub const TABLES: &[Table] = &[
             ("created_by", Text),
             ("creator_account", Integer),
             ("creator_token", Text),
+            ("room", Integer),
         ],
     },
     Table {

@@ -24,13 +24,15 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Commands),
 };
 
+const ROOM: &str = "room";
 const USERNAME: &str = "username";
 const SUBSCRIPTION: &str = "roster-subscription";
 
-/// The two commands of §3.
+/// The two commands of §3, and Eider's own for a link that includes a room.
 pub fn commands(invitations: &Arc<Invitations>) -> Vec<Box<dyn Command>> {
     vec![
         Box::new(Invite(invitations.clone())),
+        Box::new(InviteToRoom(invitations.clone())),
         Box::new(CreateAccount(invitations.clone())),
     ]
 }
@@ -39,6 +41,14 @@ pub fn commands(invitations: &Arc<Invitations>) -> Vec<Box<dyn Command>> {
 fn user(request: &Request) -> Option<&SessionHandle> {
     let session = request.session.as_deref();
     session.filter(|session| session.account.is_some())
+}
+
+async fn may_invite(invitations: &Invitations, request: &Request) -> bool {
+    let user = user(request).filter(|user| user.bare.domain() == request.to.domain());
+    match user {
+        Some(user) => invitations.may_invite(&user.bare, user.peer()).await,
+        None => false,
+    }
 }
 
 fn outcome(created: Result<Invitation, Error>) -> Outcome {
@@ -76,13 +86,7 @@ impl Command for Invite {
     }
 
     fn is_allowed<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, bool> {
-        Box::pin(async move {
-            let user = user(request).filter(|user| user.bare.domain() == request.to.domain());
-            match user {
-                Some(user) => self.0.may_invite(&user.bare, user.peer()).await,
-                None => false,
-            }
-        })
+        Box::pin(may_invite(&self.0, request))
     }
 
     fn form(&self) -> Option<Form> {
@@ -92,7 +96,44 @@ impl Command for Invite {
     fn run<'a>(&'a self, request: &'a Request, _: &'a Form) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let address = user(request).and_then(SessionHandle::peer);
-            outcome(self.0.invite(&request.from.bare(), address).await)
+            outcome(self.0.invite(&request.from.bare(), address, None).await)
+        })
+    }
+}
+
+/// Like [`Invite`], but also invites into a room. It is a separate command because clients expect no form from that one.
+struct InviteToRoom(Arc<Invitations>);
+
+impl Command for InviteToRoom {
+    fn node(&self) -> &'static str {
+        "urn:eider:invite#room"
+    }
+
+    fn name(&self) -> &'static str {
+        "Invite a Contact to a Group Chat"
+    }
+
+    fn is_allowed<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, bool> {
+        Box::pin(may_invite(&self.0, request))
+    }
+
+    fn form(&self) -> Option<Form> {
+        let room = Field::new(ROOM, FieldKind::JidSingle)
+            .label("Address of the group chat")
+            .required();
+        Some(Form::new(FormKind::Form).title(self.name()).with(room))
+    }
+
+    fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            if form.kind == FormKind::Cancel {
+                return Outcome::Done("No invitation was created.".to_owned());
+            }
+
+            let inviter = request.from.bare();
+            let address = user(request).and_then(SessionHandle::peer);
+            let room = form.value(ROOM).unwrap_or_default().trim();
+            outcome(self.0.invite(&inviter, address, Some(room)).await)
         })
     }
 }

@@ -178,6 +178,7 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
         groups: vec!["5a".into()],
         extra_uses: 1,
         note: Some("note".into()),
+        room: Some(eider_storage::AccountId(77)),
     };
     s.invitation_add(&link, 9).await.unwrap();
     assert_eq!(s.invitation_get("link").await.unwrap(), Some(link));

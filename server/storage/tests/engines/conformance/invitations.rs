@@ -81,6 +81,7 @@ pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
         inviter: ALICE.into(),
         invitee: format!("{}@{HOST}", created[0]),
         has_registered: true,
+        room: None,
     };
     assert_eq!(s.invitation_sweep(at_second(99), 9).await.unwrap(), 0);
     assert_eq!(s.invitation_pending(9).await.unwrap(), [pending]);

@@ -1,0 +1,183 @@
+//! Invites the user of an invitation link into the link's room, with the checks of a mediated invitation (§7.8.2).
+//!
+//! The inviter is usually absent then, so her stored affiliation decides. Any cluster member can do this, and can repeat it.
+
+use std::sync::Arc;
+
+use eider_config::Feature;
+use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
+use eider_storage::{AccountId, Error, RoomMembership};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::privacy::Traffic;
+use eider_xmpp::stanza::Stanza;
+
+use crate::affiliation::Affiliations;
+use crate::blocking::{Parties, Party};
+use crate::config::RoomConfig;
+use crate::refuse;
+use crate::routing::WeakRooms;
+use crate::service::Rooms;
+
+/// The most rooms of an inviter that are considered.
+const MEMBERSHIPS_MAX: u32 = 1_000;
+
+/// The room of a membership, if the member may include it in a link.
+fn as_invitable(membership: &RoomMembership) -> Option<InvitableRoom> {
+    let config: RoomConfig = serde_json::from_slice(&membership.room.settings.config).ok()?;
+    // An invitation contains the password, and only an owner is sure to know the current one.
+    let needed = if config.password.is_some() {
+        Affiliation::Owner
+    } else {
+        config.affiliation_to_invite()
+    };
+    let own = Affiliation::from_name(&membership.entry.affiliation)?;
+    if !config.is_open || own < needed || own < Affiliation::Member {
+        return None;
+    }
+
+    Some(InvitableRoom {
+        id: membership.room.id,
+        jid: BareJid::parse(&membership.jid).ok()?,
+        is_members_only: config.members_only,
+        name: if config.name.is_empty() {
+            membership.jid.clone()
+        } else {
+            config.name
+        },
+    })
+}
+
+fn invitation(room: &BareJid, config: &RoomConfig, inviter: &BareJid) -> Stanza {
+    let from = if config.shows_jids { inviter } else { room };
+    let invite = Element::new("invite", ns::MUC_USER).with_attr("from", from.as_str());
+    let password = config
+        .password
+        .as_deref()
+        .map(|word| Element::new("password", ns::MUC_USER).with_text(word));
+    let x = Element::new("x", ns::MUC_USER)
+        .with_child(invite)
+        .with_children(password);
+    let message = Element::new("message", ns::CLIENT)
+        .with_attr("from", room.as_str())
+        .with_attr("id", eider_xep::pep::token())
+        .with_child(x);
+    Stanza::from_element(&message)
+}
+
+impl Rooms {
+    pub(crate) async fn invitable(&self, inviter: &BareJid) -> Result<Vec<InvitableRoom>, Error> {
+        let config = self.0.config.borrow().clone();
+        let host = config.host(inviter.domain());
+        let Some(host) = host.filter(|host| host.has(Feature::Rooms)) else {
+            return Ok(Vec::new());
+        };
+
+        let service = host.rooms_domain();
+        let memberships = self
+            .0
+            .storage
+            .room_memberships(inviter.as_str(), false, "", MEMBERSHIPS_MAX)
+            .await?;
+        let rooms = memberships.iter().filter_map(as_invitable);
+        Ok(rooms
+            .filter(|room| room.jid.domain() == service.as_str())
+            .collect())
+    }
+
+    /// Returns `None` if the attempt should be repeated. A refusal is final.
+    pub(crate) async fn invite_by_link(
+        &self,
+        id: AccountId,
+        inviter: &BareJid,
+        invitee: &BareJid,
+    ) -> Option<()> {
+        let rooms = self.invitable(inviter).await.ok()?;
+        let Some(room) = rooms.into_iter().find(|room| room.id == id) else {
+            tracing::info!(%inviter, %invitee, "the inviter may no longer invite into the room of a link");
+            return Some(());
+        };
+        match self.check_invitee(&room.jid, inviter, invitee).await {
+            Ok(()) => {}
+            Err(error) if error.kind == ErrorType::Wait => return None,
+            Err(error) => {
+                tracing::info!(%inviter, %invitee, %error, "the user of a link is not invited into its room");
+                return Some(());
+            }
+        }
+
+        let affiliation = self.stored_affiliation(&room.jid, invitee).await.ok()?;
+        if affiliation == Affiliation::Outcast {
+            return Some(());
+        }
+        if room.is_members_only && affiliation == Affiliation::None {
+            self.add_invited_member(&room.jid, invitee).await?;
+        }
+
+        let record = self.0.storage.room_get(id).await.ok()??;
+        let config: RoomConfig = serde_json::from_slice(&record.settings.config).ok()?;
+        let message = invitation(&room.jid, &config, inviter);
+        if let Err(error) = self.0.post.send(&message, &invitee.to_jid()).await {
+            tracing::debug!(room = %room.jid, %invitee, %error, "the invitation for a link was not delivered");
+        }
+        Some(())
+    }
+
+    /// Applies the two users' rules and the hooks' filters, as if the inviter had sent the invitation herself.
+    async fn check_invitee(
+        &self,
+        room: &BareJid,
+        inviter: &BareJid,
+        invitee: &BareJid,
+    ) -> Result<(), StanzaError> {
+        let parties = Parties {
+            sender: Party::named(inviter.to_jid()),
+            recipient: Party::named(invitee.to_jid()),
+        };
+        // An address without a localpart would admit its whole domain.
+        if invitee.localpart().is_none() || !self.0.is_accepted(&parties, Traffic::Message).await? {
+            return Err(refuse(StanzaCondition::NotAllowed));
+        }
+
+        let invite = Element::new("invite", ns::MUC_USER).with_attr("to", invitee.as_str());
+        let request = Element::new("message", ns::CLIENT)
+            .with_attr("to", room.as_str())
+            .with_child(Element::new("x", ns::MUC_USER).with_child(invite));
+        let hooks = &self.0.sessions.hooks;
+        let question = hooks.about_stanza(&inviter.to_jid(), &Stanza::from_element(&request), None);
+        match question {
+            Some(question) => question.ask().await,
+            None => Ok(()),
+        }
+    }
+
+    async fn stored_affiliation(
+        &self,
+        room: &BareJid,
+        account: &BareJid,
+    ) -> Result<Affiliation, Error> {
+        let name = room.localpart().unwrap_or_default();
+        let mut rows = Vec::new();
+        for jid in [account.as_str(), account.domain()] {
+            let row = self.0.storage.room_affiliation_of(room.domain(), name, jid);
+            rows.extend(row.await?);
+        }
+        Ok(Affiliations::new(rows.as_slice()).of(account))
+    }
+
+    /// An order reports no failure, so its result is read from the database.
+    async fn add_invited_member(&self, room: &BareJid, account: &BareJid) -> Option<()> {
+        let change = RoomChange {
+            affiliations: vec![(account.as_str().to_owned(), "member".to_owned())],
+            ..RoomChange::default()
+        };
+        let router = WeakRooms(Arc::downgrade(&self.0));
+        router.order(room, RoomOrder::Set(change)).await;
+
+        let stored = self.stored_affiliation(room, account).await.ok()?;
+        (stored >= Affiliation::Member).then_some(())
+    }
+}
