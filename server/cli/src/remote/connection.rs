@@ -157,7 +157,8 @@ async fn is_plain_http(base: &str) -> Result<bool, Failure> {
 }
 
 fn authorization(file: &Path) -> Result<HeaderValue, Failure> {
-    let text = std::fs::read_to_string(file).map_err(|error| unreadable(file, error))?;
+    let bytes = std::fs::read(file).map_err(|error| unreadable(file, error))?;
+    let text = eider_base::text::decode(bytes).map_err(|cause| unreadable(file, cause))?;
     let token = text.trim();
     let is_one_word = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     let value = HeaderValue::from_str(&format!("Bearer {token}")).ok();
