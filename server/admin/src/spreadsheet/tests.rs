@@ -263,3 +263,24 @@ fn the_widest_and_longest_file_is_read() {
         ROWS_MAX
     );
 }
+
+#[test]
+fn other_formats_are_named() {
+    let zip_with = |name: &str| {
+        let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        archive
+            .start_file(name, SimpleFileOptions::default())
+            .unwrap();
+        archive.finish().unwrap().into_inner()
+    };
+    for (file, expected) in [
+        (zip_with("content.xml"), ".ods"),
+        (zip_with("Index/Document.iwa"), ".numbers"),
+        (b"\xd0\xcf\x11\xe0".to_vec(), "old .xls"),
+        (b"\xef\xbb\xbf\r\n<HTML><table>".to_vec(), "HTML or XML"),
+        (b"\xff\xfe<\0?\0x\0m\0l\0".to_vec(), "HTML or XML"),
+    ] {
+        let what = decode(&file, None, None).unwrap_err().what;
+        assert!(what.contains(expected), "{what}");
+    }
+}
