@@ -171,6 +171,7 @@ async fn a_mistake_is_named_with_its_line_before_anything_is_written() -> Result
             "User\nanna\n1.2E+11",
             "line 3: the spreadsheet has replaced",
         ),
+        ("User,Class\nanna,1-May", "looks like a date"),
         ("User\n1001.0", "line 2: the spreadsheet has formatted"),
         ("User,Password\nanna,\nbob,x", "line 3: the password needs"),
         (

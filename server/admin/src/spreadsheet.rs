@@ -249,6 +249,29 @@ fn looks_damaged(cell: &str) -> bool {
     is_error || (cell.contains("E+") && cell.replace(',', ".").parse::<f64>().is_ok())
 }
 
+/// Whether a text is a date as spreadsheet programs write it to CSV. A class that is typed as `5-1` becomes one.
+pub(crate) fn looks_like_date(text: &str) -> bool {
+    let is_number = |part: &str| part.len() <= 2 && part.parse::<u8>().is_ok();
+    let is_year = |part: &str| matches!(part.parse::<u16>(), Ok(1900..=2099));
+    let is_month = |part: &str| vocabulary::is_among(part, vocabulary::MONTHS);
+    let parts = text
+        .split(['-', '/', '.', '年', '月', '日', '월', '일'])
+        .map(str::trim);
+    let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).collect();
+    match parts[..] {
+        [first, last] if text.ends_with(['日', '일']) => is_number(first) && is_number(last),
+        [first, last] => {
+            (is_number(first) && is_month(last)) || (is_month(first) && is_number(last))
+        }
+        [first, middle, last] if is_month(middle) => {
+            is_number(first) && (is_number(last) || is_year(last))
+        }
+        [first, middle, last] if is_year(first) => is_number(middle) && is_number(last),
+        [first, middle, last] => is_number(first) && is_number(middle) && is_year(last),
+        _ => false,
+    }
+}
+
 /// Cleans a cell: collapses whitespace, and removes the apostrophes that [`escape`] adds. Rejects damaged values.
 fn value(cell: &str) -> Result<String, String> {
     if looks_damaged(cell) {

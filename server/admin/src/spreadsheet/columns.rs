@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::table::{Row, Table};
 use super::vocabulary::{
-    self, EMAIL, FAMILY_NAME_FIRST, FIRST_HEADINGS, Heading, NAME_OR_PART, is_among,
+    self, EMAIL, FAMILY_NAME_FIRST, FIRST_HEADINGS, GRADE_OR_OTHER, Heading, NAME_OR_PART, is_among,
 };
 use crate::groups::GROUPS_MAX;
 use crate::protocol::Failure;
@@ -108,6 +108,10 @@ pub(super) struct Layout {
     pub used: Vec<MappedColumn>,
     // Whether a heading is Hungarian or Vietnamese, so that whole names begin with the family name.
     pub is_family_name_first: bool,
+    // The column that gives the user names because most of its email addresses are the organisation's own.
+    pub own_emails: Option<usize>,
+    // A column that may have the grade, but is not used.
+    pub possible_grade: Option<usize>,
 }
 
 impl Layout {
@@ -123,7 +127,15 @@ impl Layout {
             let competitor = used
                 .iter()
                 .find(|other| other.column.competes_with(mapped.column));
-            if competitor.is_none_or(|competitor| competitor.rank == mapped.rank && keeps_equals) {
+            let is_repeated = |other: &MappedColumn| {
+                matches!(
+                    mapped.column,
+                    Column::User | Column::Name | Column::FirstName
+                ) && table.header.cell(other.index) == table.header.cell(mapped.index)
+            };
+            if competitor.is_none_or(|other| {
+                other.rank == mapped.rank && (keeps_equals || is_repeated(other))
+            }) {
                 used.push(mapped);
             }
         }
@@ -131,11 +143,18 @@ impl Layout {
         let is_family_name_first = used
             .iter()
             .any(|mapped| is_among(table.header.cell(mapped.index), FAMILY_NAME_FIRST));
+        let own_emails = used
+            .iter()
+            .find(|one| one.rank != ASSIGNED && is_among(table.header.cell(one.index), EMAIL))
+            .map(|one| one.index);
         let mut layout = Self {
+            own_emails,
+            possible_grade: None,
             used,
             is_family_name_first,
         };
         layout.resolve_name(table);
+        layout.resolve_grade(table);
         Ok(layout)
     }
 
@@ -177,6 +196,35 @@ impl Layout {
         }
     }
 
+    /// Uses a heading such as "Grade" only if it has school years, and the classes are single letters or digits, which every year
+    /// has.
+    fn resolve_grade(&mut self, table: &Table) {
+        let is_uncertain = |one: &MappedColumn| {
+            one.rank != ASSIGNED && is_among(table.header.cell(one.index), GRADE_OR_OTHER)
+        };
+        let Some(at) = self.used.iter().position(is_uncertain) else {
+            return;
+        };
+
+        // Empty cells do not count, because they may have been merged with the one above.
+        let mostly = |index: usize, test: fn(&str) -> bool| {
+            let cells = table.rows.iter().map(|row| row.cell(index));
+            let filled = Vec::from_iter(cells.filter(|cell| !cell.is_empty()));
+            filled.iter().filter(|cell| test(cell)).count() * 2 > filled.len()
+        };
+        let grade = self.used[at].index;
+        let has_years = mostly(grade, |cell| {
+            matches!(cell.matches(char::is_numeric).count(), 1 | 2)
+        });
+        let needs_year = self
+            .find(Column::Group)
+            .is_some_and(|class| mostly(class, |cell| cell.chars().count() == 1));
+        if !has_years || !needs_year {
+            self.used.remove(at);
+            self.possible_grade = Some(grade);
+        }
+    }
+
     /// Rejects a layout in which two columns compete, or none identifies the person. Several last names are allowed.
     pub fn check(&self, header: &Row) -> Result<(), Failure> {
         let hint = "assign the columns, for example with --column 1=user --column 2=name --column 3=ignore";
@@ -193,6 +241,11 @@ impl Layout {
                 .find(|other| other.column.competes_with(one.column))
             {
                 let (first, second) = (header.cell(other.index), header.cell(one.index));
+                if first == second {
+                    return refuse(&format!(
+                        "two columns have the heading {first:?}; if lists are side by side, put one below the other"
+                    ));
+                }
                 return refuse(&format!(
                     "the columns {first:?} and {second:?} mean the same"
                 ));
@@ -249,23 +302,25 @@ fn candidates(header: &Row, assignments: &Assignments) -> Result<Vec<MappedColum
     Ok(all)
 }
 
-/// Exports have many columns that could give user names. One is used only if it is filled in, and email addresses only if they
+/// Exports have many columns that could give user names. One is used only if it is filled in, and email addresses only if most
 /// are the organisation's own.
 fn is_usable(used: &MappedColumn, table: &Table, host: &str) -> bool {
     if used.rank <= FIRST_HEADINGS.len() || !used.column.competes_with(Column::User) {
         return true;
     }
-    // The organisation's domains are the host, its parent domains and its subdomains.
-    let is_own = |domain: String| {
-        format!(".{host}").ends_with(&format!(".{domain}")) || domain.ends_with(&format!(".{host}"))
-    };
-    let addresses = table
-        .rows
-        .iter()
-        .filter_map(|row| row.cell(used.index).split_once('@'));
-    let mut domains = addresses.map(|(_, domain)| domain.to_lowercase());
     if is_among(table.header.cell(used.index), EMAIL) {
-        return table.mostly(|row| row.cell(used.index).contains('@')) && domains.all(is_own);
+        return table.mostly(|row| is_own_email(row.cell(used.index), host));
     }
     table.mostly(|row| !row.cell(used.index).is_empty())
+}
+
+/// The organisation's domains are the host, its parent domains and its subdomains.
+pub(super) fn is_own_email(address: &str, host: &str) -> bool {
+    address
+        .to_lowercase()
+        .split_once('@')
+        .is_some_and(|(_, domain)| {
+            format!(".{host}").ends_with(&format!(".{domain}"))
+                || domain.ends_with(&format!(".{host}"))
+        })
 }

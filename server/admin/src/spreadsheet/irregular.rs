@@ -4,19 +4,28 @@
 //! a row that are not empty. The `Layout` says what the columns mean: `used` lists those that the import reads, each with its
 //! index, and `find` returns the index of one.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use super::columns::{Column, Layout};
-use super::table::{Row, Table};
+use super::table::{Row, Table, plain_heading};
 use super::vocabulary::{self, TOTALS, is_among};
 use super::{PROBLEMS_SHOWN, Sheet};
 use crate::groups;
 
-/// Removes totals, notes and repeated headers, and records them as skipped.
+/// Even a short table can have a footer of this many rows.
+const FOOTER_ROWS: usize = 3;
+/// Microsoft 365 puts this into the user principal name of a guest from another organisation.
+const GUEST_MARK: &str = "#EXT#@";
+
+/// Removes totals, notes, guests and repeated headers, and records them as skipped.
 pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet) {
     let Table { header, rows } = table;
     // The table ends with the last row that has several values.
     let last_full = rows.iter().rposition(|row| row.filled().count() > 1);
+    // In a list of bare names, one row with a remark does not end the table.
+    let full_rows = rows.iter().filter(|row| row.filled().count() > 1).count();
+    let last_full = last_full
+        .filter(|at| full_rows * 2 > *at && rows.len() - at - 1 <= full_rows.max(FOOTER_ROWS));
     let last_full = last_full.map(|at| (at, rows[at].line));
     for (at, row) in std::mem::take(rows).into_iter().enumerate() {
         let first = row.filled().next().map_or("", String::as_str);
@@ -27,14 +36,17 @@ pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet
                 && (row.line - line > at - last
                     || (first.contains(' ') && first.contains(char::is_numeric)))
         });
-        // A repeated header has the headings again in all columns that are used.
-        let is_header = layout
-            .used
-            .iter()
-            .all(|one| row.cell(one.index) == header.cell(one.index));
+        // A repeated header has the headings again in all columns that are used, possibly in another language.
+        let is_header = layout.used.iter().all(|one| {
+            let cell = row.cell(one.index);
+            cell == header.cell(one.index)
+                || (layout.used.len() > 1 && plain_heading(cell) == Some(one.column))
+        });
         // A row with an unclosed quotation mark has swallowed the following lines, so it must not be dropped as a note.
         if !row.is_unclosed && (is_footer || is_header || is_note(&row, layout)) {
             sheet.skip(row.line, format!("{first:?} is not a person"));
+        } else if !row.is_unclosed && row.filled().any(|cell| cell.contains(GUEST_MARK)) {
+            sheet.skip(row.line, "#EXT# marks this person as a guest".to_owned());
         } else {
             rows.push(row);
         }
@@ -100,10 +112,29 @@ pub(super) fn why_disabled(row: &Row, layout: &Layout) -> Option<String> {
     ))
 }
 
+/// Warns if a column that may have the grade is not used, although a class has several of its values.
+fn grade_warning(table: &Table, layout: &Layout) -> Option<String> {
+    let grade = layout.possible_grade?;
+    let class = layout.find(Column::Group)?;
+    let mut grades = HashMap::new();
+    for row in &table.rows {
+        let name = row.cell(class);
+        let own = row.cell(grade);
+        if !name.is_empty() && !own.is_empty() && *grades.entry(name).or_insert(own) != own {
+            return Some(format!(
+                "the group {name:?} has people with a different {:?}; to separate them, assign column {} as \"grade\"",
+                table.header.cell(grade),
+                grade + 1
+            ));
+        }
+    }
+    None
+}
+
 /// Warns of content that is imported as it stands, but may have been meant differently.
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
     let Table { header, rows } = table;
-    let mut all = Vec::new();
+    let mut all = Vec::from_iter(grade_warning(table, layout));
     // If no heading is recognised, the file may have no header, and its first person would be lost.
     if header
         .filled()

@@ -3,7 +3,7 @@
 use eider_xmpp::jid::{BareJid, localpart_from_name};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::columns::{Column, Layout};
+use super::columns::{Column, Layout, is_own_email};
 use super::former::LegacyRow;
 use super::table::Row;
 use super::{value, workbook};
@@ -33,6 +33,8 @@ pub(crate) struct Person {
 impl Person {
     /// Reads the columns of a row, and derives a missing name or user name. The error describes the mistake in the row.
     pub(super) fn read(row: &Row, layout: &Layout, host: &str) -> Result<Self, String> {
+        check_email(row, layout, host)?;
+
         let mut person = Self {
             line: row.line,
             ..Self::default()
@@ -98,6 +100,22 @@ impl Person {
         };
         is_formatted && parts.concat().bytes().all(|byte| byte.is_ascii_digit())
     }
+}
+
+/// Rejects a private address among the organisation's own, because its first part could be another person's user name.
+fn check_email(row: &Row, layout: &Layout, host: &str) -> Result<(), String> {
+    let Some(index) = layout.own_emails else {
+        return Ok(());
+    };
+
+    let address = row.cell(index);
+    if address.contains('@') && !is_own_email(address, host) {
+        return Err(format!(
+            "{address:?} is not an address of {host}; replace it with a user name, or ignore column {}",
+            index + 1
+        ));
+    }
+    Ok(())
 }
 
 /// Whether a character is Chinese, Japanese or Korean.

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use super::columns::Assignments;
+use super::columns::{Assignments, Column};
 use super::{DELIMITERS, ROWS_MAX, check_size, vocabulary};
 use crate::protocol::Failure;
 
@@ -46,9 +46,10 @@ impl Table {
             .replace("\r\n", "\n")
             .replace('\r', "\n");
         check_size(text.len())?;
-        let (delimiter, header) =
+        let (delimiter, mut header) =
             find_header(&text, assignments).ok_or_else(|| Failure::usage("the file is empty"))?;
         let mut rows = rows(&text, delimiter, usize::MAX);
+        join_header_rows(&mut header, &mut rows);
         // Drop the titles, the header, and any repetition of the header further down.
         rows.retain(|row| row.line > header.line && row.cells != header.cells);
         if rows.len() > ROWS_MAX {
@@ -65,6 +66,56 @@ impl Table {
     pub fn mostly(&self, test: impl Fn(&Row) -> bool) -> bool {
         self.rows.iter().filter(|row| test(row)).count() * 2 >= self.rows.len()
     }
+}
+
+/// Completes a header that has two rows, such as `Name,,Class` above `First,Last,`. Either of them can be `header`. Its empty
+/// cells, which were merged, tell it from an ordinary header.
+fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
+    let Some(at) = rows.iter().position(|row| row.line == header.line) else {
+        return;
+    };
+
+    if let Some(above) = rows[..at].last().filter(|row| row.filled().count() > 1) {
+        for (cell, upper) in header.cells.iter_mut().zip(&above.cells) {
+            if cell.is_empty() && !upper.contains([':', '：']) && plain_heading(upper).is_some() {
+                cell.clone_from(upper);
+            }
+        }
+    }
+
+    let Some(below) = rows.get(at + 1) else {
+        return;
+    };
+    let as_heading = |cell: &String| {
+        let spellings = [cell.clone(), format!("{cell} name")];
+        spellings
+            .into_iter()
+            .find(|text| cell.contains(char::is_alphabetic) && plain_heading(text).is_some())
+    };
+    let lower = Vec::from_iter(below.cells.iter().map(as_heading));
+    let fills_gap = header
+        .cells
+        .iter()
+        .zip(&lower)
+        .any(|(cell, text)| cell.is_empty() && text.is_some());
+    if !fills_gap || lower.iter().flatten().count() < 2 {
+        return;
+    }
+
+    // Both rows can be repeated on each page.
+    let both = [header.cells.clone(), below.cells.clone()];
+    rows.retain(|row| !both.contains(&row.cells));
+    for (cell, text) in header.cells.iter_mut().zip(lower) {
+        if let Some(text) = text {
+            *cell = text;
+        }
+    }
+}
+
+/// The meaning of a cell that is a known heading, and cannot be a value such as `Class 5` or `Active`.
+pub(super) fn plain_heading(cell: &str) -> Option<Column> {
+    let column = vocabulary::heading(cell)?.column;
+    (!column.is_status() && !cell.contains(char::is_numeric)).then_some(column)
 }
 
 /// The first `limit` rows that are not empty.

@@ -284,3 +284,80 @@ fn other_formats_are_named() {
         assert!(what.contains(expected), "{what}");
     }
 }
+
+#[test]
+fn a_header_can_have_two_rows() {
+    for text in [
+        "Name,,Class\nFirst,Last,Class\nAl,Ek,5a",
+        "Name,,Class\nFirst,Last,\nAl,Ek,5a",
+        "Pupil,,Class\nFirst name,Last name,\nAl,Ek,5a",
+        "姓名,班级\nName,Class\nAl Ek,5a",
+    ] {
+        assert_eq!(people(&sheet(text)), "al.ek/Al Ek/5a", "{text}");
+    }
+}
+
+#[test]
+fn a_grade_is_used_if_the_class_needs_it() {
+    for (text, expected) in [
+        ("Name,Grade,Class\nAl,5,A\nBo,6,A", "al/Al/5A;bo/Bo/6A"),
+        ("Nombre;Curso;Grupo\nAl;1º;A", "al/Al/1ºA"),
+        ("Name,Grade,Class\nAl,5,5a", "al/Al/5a"),
+        ("Name,Year,Class\nAl,2015,A", "al/Al/A"),
+    ] {
+        assert_eq!(people(&sheet(text)), expected);
+    }
+    assert!(sheet("Name,Grade,Class\nAl,5,Red\nBo,6,Red").warnings[0].contains("Red"));
+}
+
+#[test]
+fn guests_and_disabled_users_of_directories_are_skipped() {
+    for text in [
+        "username,enabledUser\nal,true\nbo,false",
+        "UserPrincipalName\nal@h.test\nbo_x.test#EXT#@h.test",
+    ] {
+        let sheet = sheet(text);
+        assert_eq!(people(&sheet), "al//");
+        assert_eq!(sheet.skipped.len(), 1);
+    }
+}
+
+fn mistake(text: &str) -> String {
+    read(text, "h.test", &Options::default())
+        .err()
+        .unwrap()
+        .what
+}
+
+#[test]
+fn lists_side_by_side_are_refused() {
+    assert!(mistake("姓名,班级,姓名,班级\n张伟,一班,王芳,二班").contains("side by side"));
+}
+
+#[test]
+fn an_odd_row_does_not_change_the_others() {
+    let what = mistake("Name,Email\nAl,a1@h.test\nBo,b2@h.test\nCy,cy@other.test");
+    assert!(what.contains("line 4"), "{what}");
+    assert_eq!(
+        sheet("Name,Remark\nAl,\nBo,\nCy,new\n\nDi,").people.len(),
+        4
+    );
+}
+
+#[test]
+fn dates_differ_from_classes() {
+    for date in [
+        "1-May",
+        "May-01",
+        "01. Mai",
+        "1-May-27",
+        "5月1日",
+        "5/1/2027",
+        "2027-05-01",
+    ] {
+        assert!(looks_like_date(date), "{date}");
+    }
+    for class in ["5-1", "5.a", "May", "2026/27", "1.2.3", "5年1組"] {
+        assert!(!looks_like_date(class), "{class}");
+    }
+}

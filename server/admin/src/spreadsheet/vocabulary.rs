@@ -22,7 +22,7 @@ pub(super) const FIRST_HEADINGS: [(Column, &str); 8] = [
 
 /// If a file has several columns for one purpose, the earlier line wins.
 #[rustfmt::skip]
-const MORE_HEADINGS: [(Column, &str); 15] = [
+const MORE_HEADINGS: [(Column, &str); 16] = [
     (Column::User, "samaccountname uid loginname anmeldename benutzer nomdutilisateur nombredeusuario usuário nomeutente \
         gebruikersnaam nazwaużytkownika kullanıcıadı логин имяпользователя 用户名 账号 帐号 登录名 帳號 ユーザー名 아이디 اسمالمستخدم"),
     (Column::Email, "userprincipalname upn benutzerprinzipalname 用户主体名称"),
@@ -42,15 +42,22 @@ const MORE_HEADINGS: [(Column, &str); 15] = [
         lớp класс клас группа отдел 班级 班 部门 班級 部門 クラス 組 部署 반 부서 الصف القسم कक्षा"),
     (Column::Groups, "gruppen klassen groupes grupos группы"),
     (Column::Grade, "年级 年級 学年 학년"),
+    (Column::Grade, GRADE_OR_OTHER),
     (Column::Password, "kennwort senha wachtwoord hasło heslo şifre пароль 密码 初始密码 密碼 パスワード 비밀번호 كلمةالمرور"),
     (Column::Enabled, "enabled accountenabled active status accountstatus employmentstatus aktiv statut actif estado activo статус \
-        状态 学籍状态 在职状态 狀態"),
+        enableduser 状态 学籍状态 在职状态 狀態"),
     (Column::Disabled, "disabled blocked blockcredential suspended inactive terminated gesperrt deaktiviert désactivé bloqueado \
         禁用 停用"),
 ];
 
 /// These can be private addresses, or those of parents.
 pub(super) const EMAIL: &str = "email emailaddress mail primaryemail emailadresse courriel correo correoelectrónico 邮箱 电子邮件";
+/// These can also mean a mark or a course, or repeat the year that the class has in its name.
+pub(super) const GRADE_OR_OTHER: &str = "grade gradelevel year yeargroup jahrgang jahrgangsstufe stufe klassenstufe niveau curso \
+    grado ano série anno leerjaar";
+/// The abbreviations that spreadsheet programs write in dates.
+pub(super) const MONTHS: &str = "jan feb mar apr may jun jul aug sep sept oct nov dec mär mrz mai okt dez janv févr mars avr juin \
+    juil août déc ene abr ago dic fev gen mag giu lug ott mrt mei янв фев мар апр май июн июл авг сен окт ноя дек";
 /// These mean the whole name, or the other part beside a column with the first or the last name.
 pub(super) const NAME_OR_PART: &str = "name nom nombre nome naam 名字 名前 이름 الاسم";
 /// Hungarian and Vietnamese names begin with the family name.
@@ -63,7 +70,7 @@ const NO: &str = "false no n falsch nein faux non falso não нет ложь 否
 const ACTIVE: &str = "active enabled enrolled current aktiv actif activo ativo активен 在读 在校 在籍 在职 正常 启用 在學 在職";
 const INACTIVE: &str = "inactive disabled blocked suspended terminated archived deleted left withdrawn graduated inaktiv gesperrt \
     deaktiviert ausgeschieden abgemeldet inactif désactivé sorti inactivo inativo baja bloqueado уволен выбыл \
-    离职 已离职 毕业 已毕业 转出 退学 休学 离校 禁用 停用 離職 畢業";
+    tobedeleted 离职 已离职 毕业 已毕业 转出 退学 休学 离校 禁用 停用 離職 畢業";
 
 /// The meaning of a known heading.
 #[derive(Clone, Copy)]

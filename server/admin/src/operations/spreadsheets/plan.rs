@@ -32,7 +32,7 @@ use crate::operations::text_limit::TEXT_BYTES_MAX;
 use crate::operations::users::{UserAdd, UserEnable};
 use crate::operations::{Context, Request};
 use crate::protocol::{Failure, Password};
-use crate::spreadsheet::{Person, Problems, Sheet};
+use crate::spreadsheet::{Person, Problems, Sheet, looks_like_date};
 
 /// The requests of an import, which are all checked before the first one runs. `request` checks the caller's rights for each.
 ///
@@ -223,6 +223,11 @@ impl Plan {
             name: name.to_owned(),
             ..Group::default()
         });
+        if group.stored_name.as_deref() != Some(name) && looks_like_date(name) {
+            return Err(format!(
+                "the group {name:?} looks like a date; format its column as text, or create the group first if that is its name"
+            ));
+        }
         if group.members.contains(account) {
             return Ok(None);
         }
