@@ -194,3 +194,32 @@ async fn a_mistake_is_named_with_its_line_before_anything_is_written() -> Result
     ensure!(export(&server).await?.lines().count() == 1);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_second_list_names_the_accounts_that_it_may_take_over() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    import(&server, b"User,Name,Class\nal.ek,Al Ek,5a\n1,Bo,5a").await?;
+    let token = server
+        .token("lists --scope accounts:read,accounts:write,groups:read,groups:write")
+        .await?;
+
+    for (text, expected) in [
+        (
+            "Name,Class\nAl Ek,9b",
+            "al.ek@localhost, which is already in 5a",
+        ),
+        (
+            "User,Name,Class\n1,Cy,9b",
+            r#"renames 1@localhost from \"Bo\""#,
+        ),
+        ("Name,Class\nAl Ek,5a", r#""warnings":[]"#),
+    ] {
+        let input = json!({ "host": "localhost", "text": text, "dry_run": true });
+        let answer = server.api(&token, "user-import", input).await?;
+        ensure!(
+            answer.body.contains(expected) && !answer.body.contains("--match-groups"),
+            "{answer:?}"
+        );
+    }
+    Ok(())
+}

@@ -15,6 +15,7 @@
 //! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set.
 
 mod accounts;
+mod clashes;
 mod matching;
 mod outcome;
 mod plan;

@@ -19,9 +19,11 @@ use crate::spreadsheet::{Person, Problems, Sheet};
 const ACCOUNTS_MAX: u32 = 20_000;
 
 /// An existing account.
+#[derive(Clone)]
 pub(super) struct ExistingAccount {
     /// Its assigned name, which is empty if it has none or its user chose it.
     pub name: String,
+    pub has_logged_in: bool,
     is_disabled: bool,
 }
 
@@ -38,6 +40,7 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     let name = profile.name.filter(|_| !profile.is_name_chosen);
     Ok(Some(ExistingAccount {
         name: name.unwrap_or_default(),
+        has_logged_in: summary.status.last_login.is_some(),
         is_disabled: summary.disabled,
     }))
 }

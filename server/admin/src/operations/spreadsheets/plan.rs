@@ -21,6 +21,7 @@ use time::OffsetDateTime;
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::accounts::{self, HostAccounts};
+use super::clashes::Clashes;
 use super::{
     Group, ImportedUser, ImportedUsers, UserImport, existing_groups, matching, new_room_address,
     request, succession,
@@ -64,7 +65,11 @@ impl Plan {
             .unwrap_or_default();
         // The accounts of the list that already exist, by address.
         let mut existing = accounts::identify(context, &mut sheet).await?;
-        let (mut plan, people) = Self::compare(context, input.clone(), sheet).await?;
+        let clashes = Clashes {
+            existing: existing.clone(),
+            shows_names: context.caller.has_scope("accounts:read"),
+        };
+        let (mut plan, people) = Self::compare(context, input.clone(), sheet, clashes).await?;
         for leaver in plan.result.leavers.iter().filter(|one| one.is_confirmed) {
             let disable = UserEnable {
                 account: leaver.account.clone(),
@@ -110,6 +115,7 @@ impl Plan {
         context: &Context,
         input: UserImport,
         mut sheet: Sheet,
+        clashes: Clashes,
     ) -> Result<(Self, Vec<Person>), Failure> {
         let mut groups = Vec::new();
         if input.match_groups || sheet.people.iter().any(|person| !person.groups.is_empty()) {
@@ -127,11 +133,20 @@ impl Plan {
                     plan.result =
                         matching::apply(&input, &accounts, &mut sheet, &mut groups, year())?
                 }
-                // This import only adds members, so warn if the list looks as if a class has moved up a year.
-                None => sheet
-                    .warnings
-                    .extend(succession::new_year_warning(&groups, &sheet.people)),
+                None => {
+                    // This import only adds members, so warn if the list looks as if a class has moved up a year.
+                    if !clashes.replaces_most_names(&sheet.people) {
+                        sheet
+                            .warnings
+                            .extend(succession::new_year_warning(&groups, &sheet.people));
+                    }
+                    sheet
+                        .warnings
+                        .extend(clashes.namesake_warnings(&sheet.people, &groups));
+                }
             }
+            sheet.warnings.extend(clashes.name_warnings(&sheet.people));
+
             for group in groups {
                 for account in &group.leaving {
                     plan.leaves

@@ -1,0 +1,86 @@
+//! Warns of rows that may give an existing account to another person, as when a school imports each class from its own sheet.
+
+use std::collections::HashMap;
+
+use eider_core::account::profile;
+
+use super::accounts::ExistingAccount;
+use super::{Group, succession};
+use crate::spreadsheet::Person;
+
+/// The most warnings of one kind.
+const WARNINGS_MAX: usize = 20;
+
+pub(super) struct Clashes {
+    /// The accounts of the list that exist, by their addresses.
+    pub existing: HashMap<String, ExistingAccount>,
+    /// Whether the caller may read the accounts' names.
+    pub shows_names: bool,
+}
+
+impl Clashes {
+    /// The assigned name that a row replaces.
+    fn replaced_name(&self, person: &Person) -> Option<&str> {
+        let old = self.existing.get(&person.account)?.name.as_str();
+        let new = profile::named(&person.name).name?;
+        (!old.is_empty() && old != new).then_some(old)
+    }
+
+    /// Whether most existing accounts get another name. The list then has other people, and is not their next year's.
+    pub fn replaces_most_names(&self, people: &[Person]) -> bool {
+        let replaced = people.iter().filter_map(|one| self.replaced_name(one));
+        replaced.count() * 2 > self.existing.len()
+    }
+
+    pub fn name_warnings(&self, people: &[Person]) -> Vec<String> {
+        let warning = |person: &Person| {
+            let old = self.replaced_name(person)?;
+            let from = if self.shows_names {
+                format!(" from {old:?}")
+            } else {
+                String::new()
+            };
+            Some(format!(
+                "line {} renames {}{from} to {:?}; if that is another person, give the row a \"User name\" of its own",
+                person.line, person.account, person.name
+            ))
+        };
+        shortened(
+            people.iter().filter_map(warning).collect(),
+            "renamed accounts",
+        )
+    }
+
+    /// Names the accounts that join a group because of a name alone, although the row lacks one of their groups, or although
+    /// they are in use without any group.
+    pub fn namesake_warnings(&self, people: &[Person], groups: &[Group]) -> Vec<String> {
+        let memberships = succession::memberships(groups);
+        let warning = |person: &Person| {
+            let account = self.existing.get(&person.account)?;
+            let indexes = memberships.get(&person.account).into_iter().flatten();
+            let own: Vec<&String> = indexes.map(|index| &groups[*index].name).collect();
+            let joined = person.groups.iter().find(|name| !own.contains(name))?;
+            let state = match own.iter().find(|name| !person.groups.contains(name)) {
+                Some(other) => format!("in {other}"),
+                None if own.is_empty() && account.has_logged_in => "in use".to_owned(),
+                None => return None,
+            };
+            Some(format!(
+                "line {} adds {}, which is already {state}, to {joined}; if that is another person with the same name, \
+                 give the row a \"User name\" of its own",
+                person.line, person.account
+            ))
+        };
+        let by_name = people.iter().filter(|person| person.is_found_by_name);
+        shortened(by_name.filter_map(warning).collect(), "possible namesakes")
+    }
+}
+
+fn shortened(mut warnings: Vec<String>, what: &str) -> Vec<String> {
+    let count = warnings.len();
+    if count > WARNINGS_MAX {
+        warnings.truncate(WARNINGS_MAX);
+        warnings.push(format!("more {what}: {}", count - WARNINGS_MAX));
+    }
+    warnings
+}
