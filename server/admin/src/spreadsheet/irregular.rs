@@ -12,7 +12,7 @@ use super::vocabulary::{self, TOTALS, is_among};
 use super::{PROBLEMS_SHOWN, Sheet};
 use crate::groups;
 
-/// Even a short table can have a footer of this many rows.
+/// A table with a single person can have a footer of this many rows.
 const FOOTER_ROWS: usize = 3;
 /// Microsoft 365 puts this into the user principal name of a guest from another organisation.
 const GUEST_MARK: &str = "#EXT#@";
@@ -24,8 +24,8 @@ pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet
     let last_full = rows.iter().rposition(|row| row.filled().count() > 1);
     // In a list of bare names, one row with a remark does not end the table.
     let full_rows = rows.iter().filter(|row| row.filled().count() > 1).count();
-    let last_full = last_full
-        .filter(|at| full_rows * 2 > *at && rows.len() - at - 1 <= full_rows.max(FOOTER_ROWS));
+    let last_full =
+        last_full.filter(|at| full_rows > 1 || (*at == 0 && rows.len() <= 1 + FOOTER_ROWS));
     let last_full = last_full.map(|at| (at, rows[at].line));
     for (at, row) in std::mem::take(rows).into_iter().enumerate() {
         let first = row.filled().next().map_or("", String::as_str);

@@ -75,7 +75,15 @@ fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
         return;
     };
 
-    if let Some(above) = rows[..at].last().filter(|row| row.filled().count() > 1) {
+    // A title such as `Class,5a` must not become the heading of a column of row numbers.
+    let is_numbered = rows
+        .get(at + 1)
+        .is_some_and(|row| matches!(row.cell(0), "1" | "1."));
+    if let Some(above) = rows[..at].last()
+        && above.filled().count() > 1
+        && !above.filled().any(|cell| cell.contains(char::is_numeric))
+        && !(is_numbered && header.cell(0).is_empty())
+    {
         for (cell, upper) in header.cells.iter_mut().zip(&above.cells) {
             if cell.is_empty() && !upper.contains([':', '：']) && plain_heading(upper).is_some() {
                 cell.clone_from(upper);

@@ -361,3 +361,13 @@ fn dates_differ_from_classes() {
         assert!(!looks_like_date(class), "{class}");
     }
 }
+
+#[test]
+fn titles_and_footers_stay_outside_a_sparse_table() {
+    for title in ["Class,5a,", "Class,Blue,"] {
+        let text = format!("{title}\n,First name,Last name\n1,Al,Ek");
+        assert_eq!(people(&sheet(&text)), "al.ek/Al Ek/");
+    }
+    let merged = "Name,Class\nAl,5a\nBo,\nCy,\nDi,\nEd,5b\nPage 1 of 1,";
+    assert_eq!(sheet(merged).people.len(), 5);
+}
