@@ -37,7 +37,8 @@ fn remotely(server: &Server, url: &str, token: &str) -> Result<Command> {
     let file = directory
         .join(&token[token.len() - 8..])
         .with_extension("token");
-    std::fs::write(&file, format!("{token}\n"))?;
+    // As an editor on Windows saves it.
+    std::fs::write(&file, format!("\u{feff}{token}\r\n"))?;
     let mut command = isolated(eider()?);
     command
         .current_dir(directory)
