@@ -213,7 +213,7 @@ impl HostOrderer {
                 // Count the order against the daily limit first, so that a crash cannot leave it uncounted.
                 stored.record.count(now);
                 self.save(stored).await?;
-                self.submit_order(stored, &config.acme).await?;
+                self.submit_order(stored, &config.acme, now).await?;
             }
             Step::Poll => return self.poll_order(stored, config, now).await,
             Step::FetchRenewalInfo => self.fetch_renewal_info(stored, &config.acme, now).await?,
@@ -226,6 +226,7 @@ impl HostOrderer {
         &mut self,
         stored: &mut HostRecord,
         acme: &Acme,
+        now: u64,
     ) -> Result<(), StepError> {
         let session = self.session(acme).await?;
         let Some(order) = &mut stored.record.order else {
@@ -249,10 +250,18 @@ impl HostOrderer {
                 order.url = Some(created.url().to_owned());
             }
             Err(error) => {
+                let is_unsupported = matches!(error, instant_acme::Error::Unsupported(_));
                 let refusal = session.http.refusal(error);
-                let is_busy =
-                    refusal.kind.as_deref() == Some("rateLimited") || refusal.retry_after.is_some();
-                if replaced.is_none() || is_busy {
+                let is_suspect = refusal.retry_after.is_none()
+                    && stored
+                        .record
+                        .suspects_replaces(refusal.kind.as_deref(), now);
+                let falls_back = replaced.is_some() && (is_unsupported || is_suspect);
+                // If the order also fails without the old certificate, that was not the cause, and it is named again.
+                if let Some(order) = &mut stored.record.order {
+                    order.replaces = !falls_back;
+                }
+                if !falls_back {
                     return Err(refusal.into());
                 }
                 // The next step submits the order again without naming the old certificate. That certificate may already be
@@ -261,7 +270,6 @@ impl HostOrderer {
                     host = self.name,
                     "orders without naming the old certificate: {refusal}"
                 );
-                order.replaces = false;
             }
         }
         self.save(stored).await?;

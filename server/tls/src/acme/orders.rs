@@ -361,16 +361,42 @@ impl Record {
         failure.least = retry_after.unwrap_or_default().min(LONGEST_RETRY_AFTER);
         failure.pause.seconds = failure.pause.seconds.max(failure.least);
         self.refused = Some(failure);
+        self.drop_overdue_order(now);
     }
 
     /// Backs off because the CA is unreachable.
     pub fn back_off_unreachable(&mut self, what: String, now: u64) {
         let previous = self.refused.as_ref();
         self.refused = Some(Failure::after(previous, what, now, wait_unreachable));
+        self.drop_overdue_order(now);
+    }
+
+    /// Times out an order whose requests keep failing, because `Order::next` then never sees it.
+    fn drop_overdue_order(&mut self, now: u64) {
+        self.order
+            .take_if(|order| order.url.is_some() && order.has_timed_out(now));
+    }
+
+    /// Whether a submission that failed with this ACME error type may have failed because it named the old certificate. Some
+    /// CAs report an unknown certificate as a server error, so such errors count once they persist.
+    pub fn suspects_replaces(&self, kind: Option<&str>, now: u64) -> bool {
+        match kind {
+            None => self
+                .order
+                .as_ref()
+                .is_some_and(|order| order.has_timed_out(now)),
+            Some("rateLimited" | "badNonce") => false,
+            Some("serverInternal") => self.refused.is_some(),
+            Some(_) => true,
+        }
     }
 }
 
 impl Order {
+    fn has_timed_out(&self, now: u64) -> bool {
+        self.began.saturating_add(ORDER_TIMEOUT) <= now
+    }
+
     /// The next step, given the order's state at the CA.
     pub fn next(&self, ca_state: &OrderState, now: u64) -> OrderAction {
         let failed = ca_state
@@ -388,7 +414,6 @@ impl Order {
                 _ => None,
             });
         let problem = || ca_state.problem.clone();
-        let has_timed_out = self.began.saturating_add(ORDER_TIMEOUT) <= now;
         match ca_state.status {
             OrderStatus::Valid => OrderAction::Fetch,
             OrderStatus::Ready => OrderAction::Finalise,
@@ -396,7 +421,7 @@ impl Order {
                 failed.collect(),
                 problem().unwrap_or_else(|| "the CA marked the order as invalid".to_owned()),
             ),
-            _ if has_timed_out => {
+            _ if self.has_timed_out(now) => {
                 let what = "the CA has not completed the order after several hours";
                 OrderAction::GiveUp(failed.collect(), what.to_owned())
             }

@@ -55,6 +55,47 @@ fn answer(name: &str) -> Answer {
 }
 
 #[test]
+fn an_order_whose_polls_keep_failing_times_out() {
+    let names = wanted(&["a.example"]);
+    for is_reachable in [true, false] {
+        let mut submitted = order(names.clone(), START);
+        submitted.url = Some("url".to_owned());
+        let mut record = Record {
+            order: Some(submitted),
+            ..Record::default()
+        };
+
+        for (now, next) in [
+            (START + HOUR, Step::Poll),
+            (START + ORDER_TIMEOUT, Step::Begin(names.clone())),
+        ] {
+            if is_reachable {
+                record.refuse(String::new(), now, None);
+            } else {
+                record.back_off_unreachable(String::new(), now);
+            }
+            assert_eq!(record.next(&names, now + HOUR), next);
+        }
+    }
+}
+
+#[test]
+fn one_server_error_is_not_blamed_on_the_old_certificate() {
+    let mut record = Record {
+        order: Some(order(wanted(&["a.example"]), START)),
+        ..Record::default()
+    };
+    assert!(record.suspects_replaces(Some("alreadyReplaced"), START));
+    assert!(!record.suspects_replaces(Some("serverInternal"), START));
+
+    record.refuse(String::new(), START, None);
+    assert!(record.suspects_replaces(Some("serverInternal"), START));
+    assert!(!record.suspects_replaces(Some("rateLimited"), START));
+    assert!(!record.suspects_replaces(None, START));
+    assert!(record.suspects_replaces(None, START + ORDER_TIMEOUT));
+}
+
+#[test]
 fn an_order_goes_through_all_states() {
     let mut stored = order(wanted(&["a.example", "b.example"]), START);
     let pending = |a: Validation, b: Validation| {
