@@ -43,7 +43,13 @@ async fn open_connections_cause_no_warning() -> Result<()> {
 
     let mut browsers = Vec::new();
     let connector = TlsConnector::from(Arc::new(server.tls_config()?));
-    for request in ["", "GET /", "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"] {
+    let unfinished = "POST /bosh HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n<";
+    for request in [
+        unfinished,
+        "",
+        "GET /",
+        "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
+    ] {
         let socket = TcpStream::connect((server.address, server.web_port)).await?;
         let name = ServerName::try_from(server.domain.clone())?;
         let mut socket = connector.connect(name, socket).await?;

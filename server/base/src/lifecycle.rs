@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 pub use systemd::with_extended_timeout;
 use tokio::signal::unix::{SignalKind, signal};
@@ -23,6 +24,24 @@ static RESTARTS: AtomicBool = AtomicBool::new(false);
 /// Whether the drain was begun by [`Lifecycle::restart`], and no stop signal has come since.
 pub fn restarts() -> bool {
     RESTARTS.load(Ordering::SeqCst)
+}
+
+/// How long a drain waits for a peer that sends nothing.
+pub const STOP_SILENCE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a drain waits for a connection that only has to be closed.
+pub const STOP_CLOSE_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Runs the last writes of a connection. Once `stop` is cancelled, they have [`STOP_CLOSE_TIMEOUT`] left.
+pub async fn close_promptly(stop: &CancellationToken, closing: BoxFuture<'_, ()>) {
+    let expired = async {
+        stop.cancelled().await;
+        tokio::time::sleep(STOP_CLOSE_TIMEOUT).await;
+    };
+    tokio::select! {
+        biased;
+        () = closing => {}
+        () = expired => {}
+    }
 }
 
 /// Whether the server accepts clients.
@@ -442,6 +461,18 @@ mod tests {
         lifecycle.stop();
         assert!(!lifecycle.drained(Duration::from_millis(10)).await);
         lifecycle.tasks().wait().await;
+    }
+
+    #[tokio::test]
+    async fn only_a_stop_gives_up_on_a_closing_connection() {
+        let stop = CancellationToken::new();
+        let closing = async {
+            tokio::time::sleep(STOP_CLOSE_TIMEOUT * 2).await;
+            stop.cancel();
+            std::future::pending::<()>().await;
+        };
+        close_promptly(&stop, Box::pin(closing)).await;
+        assert!(stop.is_cancelled());
     }
 
     #[tokio::test]

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::rand::SystemRandom;
+use eider_base::lifecycle::close_promptly;
 use eider_base::random;
 use eider_config::{Config, ResourceConflict};
 use eider_core::account::sourced::revocation::check_new_session;
@@ -109,7 +110,7 @@ fn run_binding(
             }
             Ok(Outcome::Unfinished | Outcome::Full) => {
                 if let Some(stream) = binding.stream {
-                    flush_and_close(stream).await;
+                    close_promptly(&parts.draining, flush_and_close(stream).boxed()).await;
                 }
                 None
             }
@@ -144,11 +145,14 @@ async fn end(binding: Binding, error: Option<StreamError>) {
         return;
     };
     stream.end(error.as_ref());
-    let Some(error) = error else {
-        return close_after_client(stream).await;
+    let closing = match error {
+        Some(error) => {
+            binding.parts.metrics.stream_error(&error);
+            close_and_drain(stream).boxed()
+        }
+        None => close_after_client(stream).boxed(),
     };
-    binding.parts.metrics.stream_error(&error);
-    close_and_drain(stream).await;
+    close_promptly(&binding.parts.draining, closing).await;
 }
 
 /// Writes the pending output, then close_notify and FIN, with a timeout.

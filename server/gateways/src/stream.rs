@@ -7,6 +7,7 @@ use std::time::Duration;
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use aws_lc_rs::rand::SystemRandom;
+use eider_base::lifecycle::close_promptly;
 use eider_base::random;
 use eider_config::{Config, ExternalComponent, Secret};
 use eider_net::access::ConnectionPermit;
@@ -115,10 +116,8 @@ pub async fn serve_as(
     is_local: bool,
 ) {
     let end = run(shared, component, &mut channel, peer, is_local).await;
-    channel
-        .writer
-        .close_after(&end, &shared.parts.metrics)
-        .await;
+    let closing = channel.writer.close_after(&end, &shared.parts.metrics);
+    close_promptly(&shared.stop, Box::pin(closing)).await;
 }
 
 /// A hint for the log: what the operator can change if the server has ended a component's stream.

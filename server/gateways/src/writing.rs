@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::rand::SystemRandom;
+use eider_base::lifecycle::STOP_SILENCE_TIMEOUT;
 use eider_base::random;
 use eider_config::Config;
 use eider_s2s::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
@@ -165,11 +166,19 @@ impl<'a> Writing<'a> {
         self.announced = Some(config.clone());
     }
 
-    /// Writes the remaining stanzas, and waits for their confirmation. That wait has no timeout of its own.
+    /// Writes the remaining stanzas, and waits for their confirmation as long as the component keeps answering.
     pub async fn finish<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let config = self.shared.parts.config.borrow().clone();
-        while self.write(&config, writer).await.is_ok() && !self.unconfirmed.is_empty() {
-            self.connection.answered.notified().await;
+        loop {
+            let written = timeout(STOP_SILENCE_TIMEOUT, self.write(&config, writer)).await;
+            if !matches!(written, Ok(Ok(()))) || self.unconfirmed.is_empty() {
+                return;
+            }
+
+            let answered = self.connection.answered.notified();
+            if timeout(STOP_SILENCE_TIMEOUT, answered).await.is_err() {
+                return;
+            }
             self.confirm_up_to_ping();
         }
     }

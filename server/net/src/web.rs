@@ -10,6 +10,7 @@ mod cors;
 pub mod forwarded;
 pub mod host_meta;
 pub mod plain;
+mod stalled;
 pub mod websocket;
 
 use std::net::SocketAddr;

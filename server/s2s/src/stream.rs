@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use eider_base::fault;
 use eider_base::fault::Point;
+use eider_base::lifecycle::{STOP_CLOSE_TIMEOUT, STOP_SILENCE_TIMEOUT, close_promptly};
 use eider_base::metrics::Counted;
 use eider_config::{Config, Direction};
 use eider_core::sessions::federation::{InboundStreamEvent, Outbound};
@@ -23,7 +24,7 @@ use eider_xmpp::stanza::{Received, Stanza, error_reply, malformed_reply};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::channel::{Channel, Relayed, StreamEnd, WRITE_HIGH_BYTES};
 use crate::dialback::Checked;
@@ -82,6 +83,8 @@ pub struct Stream {
     last_written: Instant,
     /// While closing: the deadline for the last acknowledgements, and the error condition to send.
     closing: Option<(Instant, Option<StreamCondition>)>,
+    /// During a shutdown: when the peer counts as silent, unless it sends something first.
+    silent_at: Option<Instant>,
     metrics_guard: Option<Counted>,
 }
 
@@ -113,6 +116,7 @@ impl Stream {
             last_used: now,
             last_written: now,
             closing: None,
+            silent_at: None,
             metrics_guard: None,
         }
     }
@@ -264,6 +268,7 @@ impl Stream {
             let is_idle = self.last_used + seconds(settings.idle_seconds) <= now;
             if self.shared.stop.is_cancelled() {
                 self.closing = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
+                self.silent_at = Some(now + STOP_SILENCE_TIMEOUT);
             } else if is_idle
                 || self.handle.must_close()
                 || self.close_at.is_some_and(|at| at <= now)
@@ -271,7 +276,8 @@ impl Stream {
                 self.closing = Some((now + CLOSE_TIMEOUT, None));
             }
         }
-        let is_over = |(until, _): &(Instant, _)| self.sending.is_all_confirmed() || *until <= now;
+        let is_done = self.sending.is_all_confirmed() || self.silent_at.is_some_and(|at| at <= now);
+        let is_over = |(until, _): &(Instant, _)| is_done || *until <= now;
         Ok(self
             .closing
             .filter(is_over)
@@ -291,6 +297,7 @@ impl Stream {
             Some(self.closing.map_or(idle_at, |(until, _)| until)),
             login.map(|login| login.deadline),
             self.sends_from,
+            self.silent_at,
             self.close_at.filter(|_| self.closing.is_none()),
             self.sending.wake_at(time_limit),
             self.intake.paused_until(),
@@ -318,6 +325,10 @@ impl Stream {
     /// Handles a received element, and the others that are already buffered.
     async fn on_read(&mut self, first: Relayed) -> Result<(), StreamEnd> {
         let now = Instant::now();
+        if self.silent_at.is_some() {
+            self.silent_at = Some(now + STOP_SILENCE_TIMEOUT);
+        }
+
         let mut next = Some(first);
         while let Some(received) = next.take() {
             match received {
@@ -573,13 +584,32 @@ impl Stream {
             return false;
         }
 
+        // A peer that was already silent when asked for acknowledgements is not given the same time again.
+        let mut silence = match self.silent_at {
+            Some(at) if at <= Instant::now() => STOP_CLOSE_TIMEOUT,
+            Some(_) => STOP_SILENCE_TIMEOUT,
+            None => CLOSE_TIMEOUT,
+        };
         let rest = async {
-            self.channel.writer.flush().await?;
+            let mut is_flushed = false;
             loop {
                 while !self.intake.has_room(Instant::now()) {
                     self.intake.lanes.next().await;
                 }
-                match self.channel.reader.received().await? {
+
+                let Channel { reader, writer } = &mut self.channel;
+                let received = tokio::select! {
+                    biased;
+                    written = writer.flush(), if !is_flushed => {
+                        written?;
+                        is_flushed = true;
+                        continue;
+                    }
+                    received = reader.received() => received?,
+                    () = sleep(silence) => return Ok(()),
+                };
+                silence = silence.max(STOP_SILENCE_TIMEOUT);
+                match received {
                     Relayed::Whole(Received::Stanza(stanza)) => {
                         self.on_stanza(stanza, Instant::now())?
                     }
@@ -590,7 +620,7 @@ impl Stream {
         };
         let end: Result<Result<(), StreamEnd>, _> = timeout(CLOSE_TIMEOUT, rest).await;
         self.intake.handle_all().await;
-        self.channel.writer.shut_down().await;
+        close_promptly(&self.shared.stop, self.channel.writer.shut_down().boxed()).await;
         matches!(end, Ok(Err(StreamEnd::Closed)))
     }
 }

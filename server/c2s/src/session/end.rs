@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eider_base::lifecycle::close_promptly;
 use eider_base::tasks;
 use eider_core::messages::delivery::is_groupchat;
 use eider_core::peers::messages;
@@ -22,6 +23,7 @@ use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Delivery, Gap, Mail, Queued};
 use eider_net::stream::Kick;
 use eider_xmpp::error::{StreamCondition, StreamError};
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::{Session, SessionParts};
@@ -155,11 +157,12 @@ impl Session {
         self.handle.ended().cancel();
         if let Some(mut stream) = stream {
             stream.end(error.as_ref());
-            match end {
-                SessionEnd::Violated(_) => bind::close_and_drain(*stream).await,
-                SessionEnd::Closed => bind::close_after_client(*stream).await,
-                _ => bind::flush_and_close(*stream).await,
-            }
+            let closing = match end {
+                SessionEnd::Violated(_) => bind::close_and_drain(*stream).boxed(),
+                SessionEnd::Closed => bind::close_after_client(*stream).boxed(),
+                _ => bind::flush_and_close(*stream).boxed(),
+            };
+            close_promptly(&self.parts.draining, closing).await;
         }
     }
 
@@ -322,7 +325,7 @@ impl Session {
             .into_iter()
             .chain(resuming)
         {
-            bind::flush_and_close(stream).await;
+            close_promptly(&self.parts.draining, bind::flush_and_close(stream).boxed()).await;
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use eider_base::lifecycle::close_promptly;
 use eider_base::metrics::Counted;
 use eider_base::random;
 use eider_config::{Config, Host, TlsMode};
@@ -77,7 +78,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
         match outcome {
             Ok(negotiated) => negotiation.finish(negotiated, deadline + extension()),
             Err(end) => {
-                negotiation.end(end).await;
+                close_promptly(&parts.stop, Box::pin(negotiation.end(end))).await;
                 None
             }
         }
@@ -115,9 +116,6 @@ pub async fn handshake(
     }
     None
 }
-
-/// How long a shutdown waits for a client that has not logged in to disconnect.
-const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The result of a successful negotiation.
 struct Negotiated {
@@ -475,12 +473,7 @@ impl<'a> Negotiation<'a> {
         self.parts.metrics.stream_error(&error);
         tracing::debug!(peer = %self.peer, %error, "stream ended before login");
         output.push_str(&stream::stream_error(&error));
-        let closing = self.connection.close(&output);
-        if self.parts.stop.is_cancelled() {
-            let _ = tokio::time::timeout(STOP_TIMEOUT, closing).await;
-        } else {
-            closing.await;
-        }
+        self.connection.close(&output).await;
     }
 
     /// Turns the connection into an authenticated stream, with the limits that apply after login.

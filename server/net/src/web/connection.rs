@@ -2,10 +2,9 @@
 //! WebSocket.
 
 use std::convert::Infallible;
-use std::future::{Future as _, poll_fn};
+use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -13,6 +12,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header};
 use axum::response::IntoResponse as _;
+use eider_base::lifecycle::close_promptly;
 use eider_config::{Config, Listener};
 use eider_tls::TlsInfo;
 use eider_xmpp::sasl::ChannelBindings;
@@ -23,9 +23,9 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::timeout;
 
+use super::stalled::{WatchedBody, Working};
 use super::websocket::WebSocket;
 use super::{Client, UpgradeHandle, cors, forwarded};
 use crate::access::ConnectionPermit;
@@ -37,8 +37,6 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client has to receive its last response.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a shutdown waits for a client that has no request in progress.
-const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A connection that speaks HTTP.
 pub struct Http {
@@ -68,30 +66,37 @@ impl Http {
         // The WebSocket handler stores the client here when it accepts an upgrade.
         let upgraded = Arc::new(OnceLock::new());
         let (answering, upgraded_client) = (http.clone(), upgraded.clone());
-        let has_request = Arc::new(AtomicBool::new(false));
-        let saw_request = has_request.clone();
-        let service = service_fn(move |request| {
-            saw_request.store(true, Ordering::Relaxed);
+        let working = Working::default();
+        let service_working = working.clone();
+        let service = service_fn(move |request: Request<Incoming>| {
             let (http, upgraded_client) = (answering.clone(), upgraded_client.clone());
-            async move { Ok::<_, Infallible>(http.answer(request, upgraded_client).await) }.boxed()
-        });
-        let mut connection = http1_server().serve_connection(TokioIo::new(socket), service);
-        let mut stopped = pin!(stop.cancelled().fuse());
-        let served = poll_fn(|cx| {
-            if stopped.as_mut().poll(cx).is_ready() {
-                Pin::new(&mut connection).graceful_shutdown();
+            let working = service_working.clone();
+            let request = request.map(|body| {
+                Body::new(WatchedBody {
+                    body,
+                    working: working.clone(),
+                })
+            });
+            async move {
+                working.set(true);
+                let response = http.answer(request, upgraded_client).await;
+                working.set(false);
+                Ok::<_, Infallible>(response)
             }
-            // Keep the socket open when HTTP ends, because WebSocket may continue on it.
-            connection.poll_without_shutdown(cx)
+            .boxed()
         });
-        // Hyper's graceful shutdown would wait for the rest of an incomplete first header.
-        let is_unused = async {
-            after_stop(&stop).await;
-            !has_request.load(Ordering::Relaxed)
-        };
-        let served = tokio::select! {
-            served = served => served,
-            true = is_unused => return None,
+
+        let mut connection = http1_server().serve_connection(TokioIo::new(socket), service);
+        // Keep the socket open when HTTP ends, because WebSocket may continue on it.
+        let serving = poll_fn(|cx| connection.poll_without_shutdown(cx));
+        let served = stop.run_until_cancelled(serving).await;
+        let served = match served {
+            Some(served) => served,
+            None => {
+                Pin::new(&mut connection).graceful_shutdown();
+                let finishing = poll_fn(|cx| connection.poll_without_shutdown(cx));
+                working.unless_stalled(finishing).await?
+            }
         };
         if let Err(error) = served {
             tracing::debug!(peer = %http.peer, %error, "HTTP connection ended");
@@ -99,10 +104,7 @@ impl Http {
         let parts = connection.into_parts();
         let socket = parts.io.into_inner();
         let Some(client) = upgraded.get() else {
-            tokio::select! {
-                () = close(socket) => {}
-                () = after_stop(&stop) => {}
-            }
+            close_promptly(&stop, Box::pin(close(socket))).await;
             return None;
         };
         let now = Instant::now();
@@ -142,7 +144,7 @@ impl Http {
 
     async fn answer(
         &self,
-        mut request: Request<Incoming>,
+        mut request: Request<Body>,
         upgraded_client: Arc<OnceLock<Client>>,
     ) -> Response<Body> {
         let config = self.parts.config.borrow().clone();
@@ -202,11 +204,6 @@ impl Http {
             Err("No access rule allows this address.\n")
         }
     }
-}
-
-async fn after_stop(stop: &CancellationToken) {
-    stop.cancelled().await;
-    sleep(STOP_TIMEOUT).await;
 }
 
 /// The path of a request for the log. It is cut off after `/invite/`, wherever that appears, to hide an invitation's token.

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::lifecycle::STOP_SILENCE_TIMEOUT;
 use rustix::net::{Shutdown, shutdown};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
@@ -94,6 +95,17 @@ async fn supervise(meter: &Mutex<Meter>, idle: Duration) -> Outcome {
     }
 }
 
+/// Completes when no byte has been relayed for `STOP_SILENCE_TIMEOUT`.
+async fn stalled(meter: &Mutex<Meter>) {
+    loop {
+        let before = meter.lock().await.bytes();
+        sleep(STOP_SILENCE_TIMEOUT).await;
+        if meter.lock().await.bytes() == before {
+            return;
+        }
+    }
+}
+
 /// Runs a transfer to its end, and stores its record.
 pub(super) async fn run(
     running: Running,
@@ -108,7 +120,7 @@ pub(super) async fn run(
     let both = async { tokio::try_join!(copy(&one, &other, &meter), copy(&other, &one, &meter)) };
     let drained = async {
         stop.cancelled().await;
-        sleep(DRAIN_TIMEOUT.min(grace / 2)).await;
+        let _ = timeout(DRAIN_TIMEOUT.min(grace / 2), stalled(&meter)).await;
     };
     let outcome = tokio::select! {
         copied = both => match copied {
