@@ -3,12 +3,34 @@
 use std::time::Duration;
 
 use eider_storage::Error;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
 /// Longer than a failover or a restart of the database. It limits how much work can pile up during a longer outage.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(600);
+const BACKGROUND_MAX: usize = 10_000;
+
+static BACKGROUND: Semaphore = Semaphore::const_new(BACKGROUND_MAX);
+
+/// Spawns work that calls [`while_transient`], unless too much is waiting already. `what` completes "cannot …" in the log.
+pub fn in_background(
+    what: &'static str,
+    work: impl Future<Output = Result<(), Error>> + Send + 'static,
+) {
+    let Ok(permit) = BACKGROUND.try_acquire() else {
+        tracing::warn!("cannot {what}: too much work is waiting for the database");
+        return;
+    };
+
+    crate::tasks::spawn(async move {
+        if let Err(error) = work.await {
+            tracing::warn!(%error, "cannot {what}");
+        }
+        drop(permit);
+    });
+}
 
 /// Runs `work` again after each temporary error of the database. A failed write may have taken effect, so `work` must be safe to
 /// repeat.

@@ -242,7 +242,7 @@ impl Presence {
 
     /// RFC 6121 §4.2.2 and §4.4.2: broadcasts available presence.
     async fn handle_available(
-        &self,
+        self: &Arc<Self>,
         config: &Config,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,

@@ -120,8 +120,9 @@ async fn set(parts: &Arc<Blocking>, request: &Request, session: &SessionHandle) 
     }
     let (blocked, unblocked) = store(parts, request, session, &change).await?;
     let (account, presence) = (session.bare.clone(), &parts.presence);
-    if !blocked.is_empty() {
-        log_presence(&account, presence.blocked(&account, &blocked).await);
+    // Repeating the request would not help, because the addresses would no longer be newly blocked.
+    if !blocked.is_empty() && presence.blocked(&account, &blocked).await.is_err() {
+        presence.blocked_later(account.clone(), blocked.clone());
     }
     let active = match &change {
         Change::Active(name) => Some((session.key, name.clone())),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_storage::{Error, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -144,19 +144,14 @@ impl Notices {
     }
 
     /// Sends the welcome message if the account is new. An account is new until its first session has ended.
-    async fn welcome(&self, session: &SessionHandle, text: &str) {
+    async fn welcome(&self, session: &SessionHandle, text: &str) -> Result<(), Error> {
+        let host = session.bare.domain();
         let localpart = session.bare.localpart().unwrap_or_default();
-        let found = self
-            .storage
-            .account_show(session.bare.domain(), localpart)
-            .await;
-        match found {
-            Ok(Some(account)) if account.last_activity.is_none() => {
-                send(session, text);
-            }
-            Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "cannot check whether an account is new"),
+        let found = retry::while_transient(|| self.storage.account_show(host, localpart)).await?;
+        if found.is_some_and(|account| account.last_activity.is_none()) {
+            send(session, text);
         }
+        Ok(())
     }
 }
 
@@ -178,7 +173,9 @@ impl PresenceWatcher for Greeter {
         }
         if let Some(text) = texts.welcome {
             let (notices, session) = (self.0.clone(), session.clone());
-            tasks::spawn(async move { notices.welcome(&session, &text).await });
+            retry::in_background("welcome a new account", async move {
+                notices.welcome(&session, &text).await
+            });
         }
     }
 

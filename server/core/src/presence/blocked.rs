@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use eider_base::retry;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::covers;
 
@@ -26,16 +27,32 @@ impl Presence {
         jids: &[Jid],
     ) -> Result<(), eider_storage::Error> {
         let own = self.load_account(account).await?;
+        self.hide_from(account, &own, jids).await;
+        Ok(())
+    }
+
+    /// Like [`Presence::blocked`], in the background and until the database answers.
+    pub fn blocked_later(self: &Arc<Self>, account: BareJid, mut jids: Vec<Jid>) {
+        let this = self.clone();
+        retry::in_background("hide presence from blocked contacts", async move {
+            let own = retry::while_transient(|| this.load_account(&account)).await?;
+            // Some may have been unblocked meanwhile.
+            jids.retain(|jid| own.blocks(jid));
+            this.hide_from(&account, &own, &jids).await;
+            Ok(())
+        });
+    }
+
+    async fn hide_from(&self, account: &BareJid, own: &AccountData, jids: &[Jid]) {
         for session in self.sessions.of(account.as_str()) {
             let unavailable = unavailable_of(&session.full);
             for jid in jids {
-                for to in self.viewers(&own, &session, jid) {
+                for to in self.viewers(own, &session, jid) {
                     session.remove_directed(&to);
                     self.deliver(&to, &unavailable).await;
                 }
             }
         }
-        Ok(())
     }
 
     /// Exchanges current presence between the account and those of the newly unblocked `jids` that are its contacts.

@@ -16,6 +16,7 @@
 
 use std::sync::Arc;
 
+use eider_base::retry;
 use eider_base::slots::Slot;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::Traffic;
@@ -455,30 +456,46 @@ impl Presence {
     }
 
     /// RFC 6121 §3.1.3: sends the pending subscription requests to a resource that has come online.
-    pub(super) async fn send_requests(&self, to: &SessionHandle, cache: Option<&CachedAccount>) {
-        let Some(cache) = cache.filter(|cached| cached.pending_requests > 0) else {
+    pub(super) async fn send_requests(
+        self: &Arc<Self>,
+        to: &Arc<SessionHandle>,
+        cache: Option<&CachedAccount>,
+    ) {
+        let has_requests = cache.is_some_and(|cached| cached.pending_requests > 0);
+        if !has_requests || self.try_send_requests(to).await.is_ok() {
             return;
+        }
+
+        let this = self.clone();
+        let to = to.clone();
+        retry::in_background("send pending subscription requests", async move {
+            let sending = retry::while_transient(|| this.try_send_requests(&to));
+            to.ended()
+                .run_until_cancelled(sending)
+                .await
+                .unwrap_or(Ok(()))
+        });
+    }
+
+    async fn try_send_requests(&self, to: &SessionHandle) -> Result<(), eider_storage::Error> {
+        let Some(cache) = self.cache.load(&to.bare).await? else {
+            return Ok(());
         };
-        match self.rosters.requests(cache.id).await {
-            Ok(requests) => {
-                let stanzas = requests.into_iter().map(|request| request.stanza);
-                let stanzas = stanzas.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
-                for stanza in stanzas {
-                    // The request may be older than the block or the contact policy.
-                    if stanza
-                        .from()
-                        .is_some_and(|from| !cache.allows(from, PrivacyList::Skip))
-                    {
-                        continue;
-                    }
-                    send_as_answer(to, stanza);
-                    to.mailbox.wait_until_drained().await;
-                }
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot read pending subscription requests; they are not sent to the client")
+
+        for request in self.rosters.requests(cache.id).await? {
+            let Ok(stanza) = Stanza::parse_stored(request.stanza) else {
+                continue;
+            };
+            // The request may be older than the block or the contact policy.
+            if stanza
+                .from()
+                .is_none_or(|from| cache.allows(from, PrivacyList::Skip))
+            {
+                send_as_answer(to, stanza);
+                to.mailbox.wait_until_drained().await;
             }
         }
+        Ok(())
     }
 
     /// Sends the presence of each available resource of `from` to the available resources of `to`, or unavailable presence if

@@ -2,6 +2,7 @@
 //!
 //! A contact policy limits the domains with which an account may exchange stanzas. Its trust level selects its spam limits.
 
+use eider_base::retry;
 use eider_storage::StatusUpdate;
 use eider_xmpp::jid::{BareJid, Jid};
 
@@ -32,9 +33,12 @@ impl AccountChanges {
             session.set_may_block(true);
         }
         if let Some(before) = before
-            && let Err(error) = self.update_presence_for_policy(&before).await
+            && self.update_presence_for_policy(&before).await.is_err()
         {
-            tracing::warn!(account, %error, "cannot update the presence of an account whose contact policy has changed");
+            let this = self.clone();
+            retry::in_background("apply a new contact policy to presence", async move {
+                retry::while_transient(|| this.update_presence_for_policy(&before)).await
+            });
         }
     }
 
