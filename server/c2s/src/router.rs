@@ -303,7 +303,9 @@ impl Router {
     fn subscription_decision(&self, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
         let (pep, from, stanza) = (self.pep.clone(), from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
-            pep.authorization(&from, &stanza).await;
+            if let Err(error) = pep.authorization(&from, &stanza).await {
+                refuse(&from, &stanza, &error);
+            }
             StepOutcome::Done
         }))
     }

@@ -115,22 +115,35 @@ impl Avatars {
         vcard::hex(hash.as_ref())
     }
 
-    /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
-    /// those of the old and the new photo. A first photo is public, like the vCard. A later one keeps the avatar's audience.
-    pub(crate) async fn vcard_written(
+    /// Notes the hash of a vCard that has been stored, and announces it if it is new.
+    pub(crate) fn vcard_written(
         &self,
         request: &Request,
         id: AccountId,
-        photo: Option<&Photo>,
         old_hash: &str,
         hash: &str,
     ) {
         self.hashes.insert(id, Some(hash.into()));
-        if old_hash == hash {
-            return;
+        if old_hash != hash {
+            self.announce(request);
         }
-        self.announce(request);
-        let account = &request.to;
+    }
+
+    /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
+    /// those of the old and the new photo. A first photo is public, like the vCard. A later one keeps the avatar's audience.
+    /// Only a temporary failure is an error.
+    pub(crate) async fn publish_photo(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        photo: Option<&Photo>,
+        old_hash: &str,
+        hash: &str,
+    ) -> Result<(), StanzaError> {
+        if old_hash == hash {
+            return Ok(());
+        }
+
         let changes = match photo {
             Some(photo) => publish_requests(photo, hash),
             None => removal_requests(old_hash),
@@ -142,12 +155,17 @@ impl Avatars {
                 let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
                 self.pep.publish(account, &pubsub).await
             };
+            self.public.remove(&id);
+
             if let Err(error) = published {
+                if is_temporary(&error) {
+                    return Err(error);
+                }
                 tracing::debug!(%account, %error, "the avatar does not follow the vCard");
                 break;
             }
         }
-        self.public.remove(&id);
+        Ok(())
     }
 
     /// Publishes an item to an open node. A node that is not open is deleted first, so that its older items stay private.
@@ -211,8 +229,7 @@ impl Avatars {
                 .with_child(change)
                 .with_children(options);
             match self.pep.publish(account, &pubsub).await {
-                // A temporary failure, such as a database error. An exceeded limit has the same error type, but is only logged.
-                Err(error) if error.kind == ErrorType::Wait && error.limit.is_none() => {
+                Err(error) if is_temporary(&error) => {
                     return Err(error);
                 }
                 Err(error) => {
@@ -330,7 +347,7 @@ impl Avatars {
             Err(error) if error.condition == StanzaCondition::ItemNotFound => {
                 return Ok(Some(None));
             }
-            Err(error) if error.kind == ErrorType::Wait && error.limit.is_none() => {
+            Err(error) if is_temporary(&error) => {
                 return Err(error);
             }
             Ok(None) | Err(_) => return Ok(None),
@@ -399,6 +416,11 @@ impl Avatars {
             self.hashes.capacity(),
         );
     }
+}
+
+/// An exceeded limit has the same error type as a database error, but repeating the request does not help.
+fn is_temporary(error: &StanzaError) -> bool {
+    error.kind == ErrorType::Wait && error.limit.is_none()
 }
 
 /// The requests that publish a photo as the avatar (XEP-0084 §3.1 and §3.2).

@@ -22,7 +22,7 @@ use eider_core::presence::PresenceWatcher;
 use eider_core::roster::Rosters;
 use eider_core::sessions::{SessionHandle, Sessions};
 use eider_core::spec::Component;
-use eider_pubsub::{ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
+use eider_pubsub::{ACCOUNT_FEATURES, Call, Engine, Problem, SERVICE_FEATURES};
 use eider_storage::Timestamp;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -353,29 +353,28 @@ impl Pep {
         }
     }
 
-    /// Handles an account's message to itself that answers a subscription request (XEP-0060 §8.6). Returns whether the message
-    /// was such an answer.
-    pub async fn authorization(&self, from: &SessionHandle, message: &Stanza) -> bool {
+    /// Handles an account's message to itself that answers a subscription request (XEP-0060 §8.6).
+    ///
+    /// # Errors
+    /// If the database fails. An invalid answer is ignored.
+    pub async fn authorization(
+        &self,
+        from: &SessionHandle,
+        message: &Stanza,
+    ) -> Result<(), StanzaError> {
         let Some(form) = message.child("x", ns::DATA_FORMS) else {
-            return false;
+            return Ok(());
         };
+
         let sender = from.full.clone();
-        match self
-            .parts
-            .engine
-            .authorization(&self.call(&from.bare, &sender, true), &form)
-            .await
-        {
-            Ok(Some(answer)) => {
-                self.send(answer.notices).await;
-                true
-            }
-            Ok(None) => false,
-            Err(error) => {
-                tracing::debug!(account = %from.bare, %error, "not a decision");
-                true
-            }
+        let call = self.call(&from.bare, &sender, true);
+        match self.parts.engine.authorization(&call, &form).await {
+            Ok(Some(answer)) => self.send(answer.notices).await,
+            Ok(None) => {}
+            Err(problem @ Problem::Storage(_)) => return Err(problem.to_error()),
+            Err(error) => tracing::debug!(account = %from.bare, %error, "not a decision"),
         }
+        Ok(())
     }
 
     /// Runs a pubsub set request, such as a publication, as if the account had sent it to itself.

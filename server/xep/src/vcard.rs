@@ -166,11 +166,16 @@ impl VCards {
             photo_hash: photo_hash.clone(),
         };
         let before = self.avatars.current(account).await?.unwrap_or_default();
+
+        // PEP comes first. Once the vCard is stored, a repeated request no longer changes the photo, and would publish nothing.
+        self.avatars
+            .publish_photo(&request.to, account, photo.as_ref(), &before, &photo_hash)
+            .await?;
         let set = self.storage.vcard_set(account, Some(&written)).await;
         set.map_err(|error| storage_error(&error))?;
         self.avatars
-            .vcard_written(request, account, photo.as_ref(), &before, &photo_hash)
-            .await;
+            .vcard_written(request, account, &before, &photo_hash);
+
         // Update the index of the user search. A failure is reported only at the end, because the vCard is already stored.
         let indexed = user_search::vcard_changed(&*self.storage, &request.to, account).await;
         // Shared groups list the account under the name from its profile, or else from its vCard. If that differs from the name
