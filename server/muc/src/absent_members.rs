@@ -3,13 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use eider_core::account::reach::PrivacyList;
-use eider_storage::{Error, Position, Timestamp};
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
 use crate::room::{Effect, Effects, Notification, Room};
-use crate::service::Shared;
 use crate::task::{RoomState, Task};
 
 /// Is called for each message that belongs in a room's archive or history.
@@ -51,25 +49,6 @@ impl<'a> Missed<'a> {
     }
 }
 
-impl Shared {
-    /// Whether an absent user may read the room, and does not block the occupant who sent the message. The message pipeline
-    /// cannot check the latter, because a notification comes from the room's own address, and not from the occupant's.
-    async fn may_notify(
-        &self,
-        room: &Room,
-        user: &BareJid,
-        message: &Stanza,
-    ) -> Result<bool, Error> {
-        let config = self.config.borrow().clone();
-        let account = self.cache.load_local(user).await?;
-        let parties = account.as_deref().zip(message.from());
-        // `Skip` leaves out only the privacy lists (XEP-0016). The block list, the contact policy and the hosts' barriers apply.
-        let is_blocked =
-            parties.is_some_and(|(account, by)| !account.allows(by, PrivacyList::Skip));
-        Ok(!is_blocked && room.may_notify(&self.cache, &config, user).await?)
-    }
-}
-
 impl Task {
     /// Tells absent members about a message that the room has sent to its occupants. `position` is its place in the room's
     /// archive, if it was archived.
@@ -100,10 +79,11 @@ impl Task {
             .flat_map(|notifier| notifier.notifications_for(&missed))
             .collect();
         let mut out = Effects::default();
-        for notification in notifications {
-            match self
-                .shared
-                .may_notify(room, &notification.to.bare(), message)
+        for mut notification in notifications {
+            notification.author = message.from().cloned();
+            let config = self.shared.config.borrow().clone();
+            match room
+                .may_notify(&self.shared.cache, &config, &notification.to.bare())
                 .await
             {
                 Ok(true) => out.0.push(Effect::Post(Box::new(notification))),

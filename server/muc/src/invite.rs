@@ -48,6 +48,7 @@ impl Room {
             by: None,
             own: None,
             parties: None,
+            author: None,
         }
     }
 

@@ -258,6 +258,7 @@ impl Room {
             stanza: message,
             to: first.full.clone(),
             copies: clients,
+            author: None,
             by: Some(input.clone()),
             own,
             // The block lists and other rules of the real sender and recipient apply to the delivery.

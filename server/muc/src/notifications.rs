@@ -10,21 +10,31 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
+use eider_base::errors::storage_error;
+use eider_core::account::reach::PrivacyList;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{ArchiveFilter, Direction, PageRequest};
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::{hints, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza, error_reply};
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep};
 
 use crate::delivery;
 use crate::room::{Effect, Notification};
 use crate::service::Shared;
 use crate::task::{COMMITTING_MAX, Task};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a notification is repeated. The room's later notifications wait meanwhile, to keep their order.
+const RETRY_PERIOD: Duration = Duration::from_secs(60);
+/// How long a stopping server waits for the sender's copy of a private message.
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Requests the newest rows of a conversation, which `copy_for` searches for a message that was just stored.
 const NEWEST: PageRequest = PageRequest {
@@ -96,6 +106,14 @@ async fn send_queued(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Pos
 
 /// Delivers a message to its recipient, unless a contact policy, a block list or a privacy list stops it.
 async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
+    if let Some(author) = &notification.author {
+        let account = shared.cache.load_local(&notification.to.bare()).await;
+        let account = account.map_err(|error| storage_error(&error))?;
+        if account.is_some_and(|account| !account.allows(author, PrivacyList::Skip)) {
+            return Ok(());
+        }
+    }
+
     if let Some(parties) = &notification.parties
         && !shared.is_accepted(parties, Traffic::Message).await?
     {
@@ -119,16 +137,50 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     Ok(())
 }
 
+/// Repeats a delivery whose failure nobody would be told of, while the message is certainly not stored and later may be.
+async fn deliver_retrying(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
+    // The errors for a limit and for an unknown outcome carry more than this.
+    let not_stored =
+        Err(StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait));
+    // A remote domain's full queue can look the same, and must not hold up the room.
+    let is_local = shared
+        .config
+        .borrow()
+        .host(notification.to.domain())
+        .is_some();
+    let may_retry = is_local && notification.by.is_none();
+
+    let began = Instant::now();
+    loop {
+        let result = deliver(shared, notification).await;
+        if result != not_stored || !may_retry {
+            return result;
+        }
+        if began.elapsed() >= RETRY_PERIOD || shared.closing.is_cancelled() {
+            tracing::warn!(to = %notification.to, "cannot store a room's notification");
+            return result;
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
 /// Delivers a message, and then stores the sender's copy or sends the sender an error.
 async fn post(shared: &Shared, notification: Notification) {
-    let posted = deliver(shared, &notification).await;
+    let posted = deliver_retrying(shared, &notification).await;
     let Err(error) = posted else {
         // The sender's side is skipped if it has neither rows to archive nor carbon copies to send.
         let sender_copy = notification
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
         if let Some(own) = sender_copy {
-            shared.post.store_sender_side(*own).await;
+            let stopped = async {
+                shared.closing.cancelled().await;
+                sleep(CLOSING_TIMEOUT).await;
+            };
+            tokio::select! {
+                () = shared.post.store_sender_side(*own) => {}
+                () = stopped => {}
+            }
         }
         return;
     };

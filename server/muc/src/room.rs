@@ -100,6 +100,9 @@ pub struct Notification {
     /// The real sender and recipient, whose contact policies, block lists and privacy lists apply. `None` if the message comes
     /// from the room alone.
     pub parties: Option<Parties>,
+    /// The occupant whose message this reports. The pipeline cannot check whether the recipient blocks that address, because the
+    /// notification comes from the room's own.
+    pub author: Option<Jid>,
 }
 
 /// An IQ that is answered from an occupant's account.

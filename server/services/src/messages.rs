@@ -167,10 +167,12 @@ impl Post {
     }
 
     /// Stores a private message that a room has forwarded, in its sender's own archive. If the sender's account is on another
-    /// member, that member stores it.
+    /// member, that member stores it. The recipient has the message already, so this waits while the database is unavailable.
     pub async fn store_sender_side(&self, own: Message) {
         match self.peers.enter(&own.from) {
-            Ok(_slot_guard) => drop(self.commit(own).await),
+            Ok(_slot_guard) => {
+                let _ = self.writer.submit_private_copy(own).await;
+            }
             Err(slot) => {
                 let peer_message = messages::Whispered {
                     stanza: own.stanza.clone(),

@@ -246,6 +246,15 @@ impl Writer {
         self.push(own, weight, done, true);
     }
 
+    /// Submits the sender's copy of a private message that a room has passed on. It is retried while the receiver exists.
+    pub fn submit_private_copy(&self, own: Message) -> oneshot::Receiver<Stored> {
+        let (done, answer) = oneshot::channel();
+        self.submit_until_stored(own, SERVICE_WEIGHT, done);
+        // The room's next private message waits for this copy, and a barrier keeps it from lingering.
+        self.closer.0.push_barrier(oneshot::channel().0);
+        answer
+    }
+
     fn push(
         &self,
         message: Message,

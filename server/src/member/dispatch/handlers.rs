@@ -9,7 +9,6 @@ use eider_admin::operations::{components, federation};
 use eider_base::{retry, tasks};
 use eider_core::account::clients::Clients;
 use eider_core::messages::cross_member::own_side;
-use eider_core::messages::writer::SERVICE_WEIGHT;
 use eider_core::peers::payload::ChangeError;
 use eider_core::peers::{Handle, Receipt, ReplyKind, Source, messages};
 use eider_core::sessions::federation::OutboundRoute as _;
@@ -72,10 +71,16 @@ impl Handle<Dispatcher> for messages::RoomMessage {
 
 impl Handle<Dispatcher> for messages::Whispered {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        if let Some(own) = own_side(self.stanza, self.kept) {
-            let _ = dispatcher.parts.writer.submit(own, SERVICE_WEIGHT).await;
-        }
-        receipt.done();
+        let Some(own) = own_side(self.stanza, self.kept) else {
+            receipt.done();
+            return;
+        };
+
+        let stored = dispatcher.parts.writer.submit_private_copy(own);
+        tasks::spawn(async move {
+            let _ = stored.await;
+            receipt.done();
+        });
     }
 }
 
