@@ -180,6 +180,19 @@ async fn nobody_recovers_on_a_copy_of_the_database() -> Result<()> {
     block_in_place(|| cluster.members[2].await_readiness())
 }
 
+/// Repeats `eider check` until it has this finding with this text.
+fn await_finding(member: &Server, id: &str, text: &str) -> Result<()> {
+    let began = Instant::now();
+    loop {
+        let findings = member.json_rows(&["check", "--no-dns"])?;
+        if findings.iter().any(|one| one["id"] == id && one.to_string().contains(text)) {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < TIMEOUT, "no {id} in {findings:?}");
+        std::thread::sleep(Duration::from_secs(2));
+    }
+}
+
 #[test]
 fn recovery_needs_every_database_host_and_the_same_timeline() -> Result<()> {
     let cluster = plan(1)?;
@@ -192,6 +205,8 @@ fn recovery_needs_every_database_host_and_the_same_timeline() -> Result<()> {
     cluster.run(&[0])?;
     cluster.await_armed()?;
     standby.kill();
+    await_finding(member, "cluster-recovery-blocked", "a database host that does not answer")?;
+
     cluster.replace(&[0])?;
     member.await_log("a database host that does not answer")?;
     standby.run()?;
