@@ -12,7 +12,9 @@ use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::Control;
 use eider_core::sessions::ledger::Holders;
-use eider_storage::{AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Timestamp};
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp,
+};
 use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::Semaphore;
@@ -114,6 +116,7 @@ fn is_for(handle: &SessionHandle, row: &ArchivedRow) -> bool {
 /// Reserves the undelivered message at `position` for this session, so that it gets the message even if another session reads
 /// it first. Returns false if another client has already paid it, or if the ledger cannot keep it.
 fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool {
+    let position = Position(position);
     parts.sessions.with(handle.bare.as_str(), |entry| {
         let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {
             return false;

@@ -321,7 +321,7 @@ pub fn restore(
             .map_or(Duration::ZERO, Hibernation::waited),
         sent: state.sent,
         left: state.left,
-        mirrored: (state.mirrored).map(|(up_to, above)| Acknowledged { up_to, above }),
+        mirrored: (state.mirrored).map(|(up_to, above)| Acknowledged::from_numbers(up_to, &above)),
     })
 }
 

@@ -39,7 +39,7 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{fault, retry, tasks};
 use eider_config::{ConfigWatch, Feature};
-use eider_storage::{AccountId, PushDue, Storage, Timestamp};
+use eider_storage::{AccountId, Position, PushDue, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::{is_silent, visible};
 use eider_xmpp::stanza::Stanza;
@@ -112,7 +112,7 @@ pub struct Push {
 }
 
 /// A message's wakes, with where it is stored and delivered. `positions` is empty before the commit.
-fn completed_wakes(message: &Message, positions: &[i64]) -> Vec<Wake> {
+fn completed_wakes(message: &Message, positions: &[Position]) -> Vec<Wake> {
     let mut wakes = message.wakes.clone();
     if wakes.is_empty() {
         return wakes;
@@ -121,7 +121,7 @@ fn completed_wakes(message: &Message, positions: &[i64]) -> Vec<Wake> {
     let row = rows.find(|(_, row)| !row.outgoing && row.archived);
     let archived = row.map(|(index, row)| Archived {
         owner: row.owner,
-        position: positions.get(index).copied().unwrap_or_default(),
+        position: positions.get(index).map_or(0, |position| position.0),
         is_message: is_message(&message.stanza),
     });
     let is_for_resource = message.recipients == Some(Recipients::Resource);
@@ -193,7 +193,7 @@ impl Push {
     }
 
     /// Like [`Push::wake`], for a message that has just been delivered. Its rows were stored at `positions`.
-    pub(crate) fn wake_for(self: &Arc<Self>, message: &Message, positions: &[i64]) {
+    pub(crate) fn wake_for(self: &Arc<Self>, message: &Message, positions: &[Position]) {
         for wake in completed_wakes(message, positions) {
             self.wake(&wake, message.is_stored());
         }

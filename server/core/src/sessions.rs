@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use eider_net::stream::Revocations;
-use eider_storage::AccountId;
+use eider_storage::{AccountId, Position};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::payload::carbons::Copied;
 use foldhash::fast::RandomState;
@@ -94,7 +94,7 @@ impl Entry {
 
     /// Records that the session `reader` is about to deliver the stored message at `position`. Returns false if it must skip the
     /// message, because that is acknowledged or a connected session already has it.
-    pub fn claim(&mut self, position: i64, reader: u64) -> bool {
+    pub fn claim(&mut self, position: Position, reader: u64) -> bool {
         let is_holder_connected = |holder| is_connected(&self.sessions, holder);
         self.ledger.claim(position, reader, is_holder_connected)
     }

@@ -5,8 +5,8 @@
 //! queue.
 //!
 //! The task works on one job at a time, for example a stanza from a client. `done` reports the job's outcome to its sender;
-//! `Ok(0)` means handled, without an archive position. An effect that finishes the job in the background takes `done` with it, so
-//! that the sender waits for that work while the room goes on.
+//! `Ok(None)` means handled, without an archive position. An effect that finishes the job in the background takes `done` with it,
+//! so that the sender waits for that work while the room goes on.
 //!
 //! A client's *read position* says how far it has received the room's broadcasts, so that it can catch up from there.
 
@@ -189,7 +189,7 @@ pub(crate) fn spawn_job(
     tokio::spawn(async move {
         work.await;
         if let Some(done) = done {
-            let _ = done.send(Ok(0));
+            let _ = done.send(Ok(None));
         }
     });
 }

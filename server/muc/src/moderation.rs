@@ -353,6 +353,6 @@ async fn answer_moderator(
     }
     // The moderator has an answer, so the request is handled even if the commit failed. 0 means that the IQ has no archive row.
     if let Some(handled) = handled {
-        let _ = handled.send(Ok(0));
+        let _ = handled.send(Ok(None));
     }
 }

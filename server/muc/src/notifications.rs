@@ -46,7 +46,7 @@ const NEWEST: PageRequest = PageRequest {
 };
 
 /// Notifications that are sent concurrently, so that they can share a commit. `done` belongs to the room's job that caused them,
-/// and gets `Ok(0)` once they have been handled, even if some have failed.
+/// and gets `Ok(None)` once they have been handled, even if some have failed.
 pub struct Post {
     notifications: Vec<Notification>,
     done: Option<oneshot::Sender<Stored>>,
@@ -99,7 +99,7 @@ async fn send_queued(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Pos
         )
         .await;
         if let Some(done) = done {
-            let _ = done.send(Ok(0));
+            let _ = done.send(Ok(None));
         }
     }
 }

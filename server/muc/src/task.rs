@@ -24,7 +24,7 @@ use eider_core::messages::message::Message;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resumable::Lineage;
-use eider_storage::{Position, RoomGone, RoomOccupant};
+use eider_storage::{RoomGone, RoomOccupant};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -95,7 +95,7 @@ impl Work {
 pub struct Job {
     pub work: Work,
     /// Notified when the job has been handled. It gets the archive writer's error if the job's message was refused, and otherwise
-    /// `Ok(0)`. The type is that of the writer's answer, but the 0 is not an archive position.
+    /// `Ok(None)`.
     pub done: Option<oneshot::Sender<Stored>>,
 }
 
@@ -337,7 +337,6 @@ impl Task {
         let Committing { stanza, done, .. } = oldest;
         match answer {
             Ok(Ok(position)) => {
-                let position = (position > 0).then_some(Position(position));
                 let work = Work::Event(Event::Committed(stanza, position));
                 self.handle_job(Job { work, done }).await;
                 self.since_trim += 1;
@@ -539,7 +538,7 @@ impl Task {
             self.state = RoomState::Unloaded(None);
         }
         if let Some(done) = done {
-            let _ = done.send(Ok(0));
+            let _ = done.send(Ok(None));
         }
     }
 

@@ -17,7 +17,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::{Control, MovePreparation, StreamForwarder};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_s2s::Federation;
-use eider_storage::{AccountId, Error, SavedSession, Watermark};
+use eider_storage::{AccountId, Error, Position, SavedSession, Watermark};
 use futures_util::future::join_all;
 use smallvec::smallvec;
 use tokio::sync::oneshot;
@@ -143,7 +143,7 @@ fn register(
     sessions.with(handle.bare.as_str(), |entry| {
         if let Some(entry) = entry {
             let debts = restored.debts.iter();
-            debts.for_each(|position| entry.ledger.add(*position, smallvec![handle.key]));
+            debts.for_each(|position| entry.ledger.add(Position(*position), smallvec![handle.key]));
             entry.ledger.restore_left_debts(&restored.left, handle.key);
         }
     });

@@ -141,23 +141,23 @@ mod tests {
     use eider_core::messages::message::Message;
     use eider_core::messages::writer::{Deliver, Writer, WriterTask};
     use eider_core::sessions::ledger::Acknowledged;
-    use eider_storage::AccountId;
+    use eider_storage::{AccountId, Position};
 
     use super::*;
 
     struct NoDelivery;
 
     impl Deliver for NoDelivery {
-        fn committed(&self, _: &Message, _: &[i64]) {}
+        fn committed(&self, _: &Message, _: &[Position]) {}
 
-        fn failed(&self, _: &Message, _: &[i64]) {}
+        fn failed(&self, _: &Message, _: &[Position]) {}
 
         fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
             Vec::new()
         }
 
-        fn acknowledged(&self, _: &str, _: AccountId) -> i64 {
-            0
+        fn acknowledged(&self, _: &str, _: AccountId) -> Position {
+            Position(0)
         }
 
         fn number(&self, _: &str) -> i64 {

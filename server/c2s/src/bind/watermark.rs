@@ -19,9 +19,8 @@ impl Binding {
 
 /// Converts the stored record of which messages an account has acknowledged to its in-memory form.
 pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
-    let ranges = watermark.acked_above.iter();
     Acknowledged {
-        up_to: watermark.acked_up_to.0,
-        above: ranges.map(|range| (range.first.0, range.last.0)).collect(),
+        up_to: watermark.acked_up_to,
+        above: watermark.acked_above.clone(),
     }
 }

@@ -118,7 +118,6 @@ impl Router {
             resend_mark: self.resend_mark(from, &sender_side),
         };
         let (done, handled) = oneshot::channel();
-        // `done` takes the archive position of the sender's row. `Ok(0)` means that the message is handled and has none.
         let (writer, from) = (self.writer.weak(), from.clone());
         let on_reply = move |reply| match (reply, writer.upgrade()) {
             (Some(Verdict::Accepted), Some(writer)) => {
@@ -126,7 +125,7 @@ impl Router {
             }
             (Some(Verdict::Refused(reply)), _) => {
                 answer(&from, reply);
-                let _ = done.send(Ok(0));
+                let _ = done.send(Ok(None));
             }
             // Dropping `done` unanswered tells the sender that the message may have arrived.
             _ => drop(done),
@@ -222,7 +221,7 @@ impl Router {
         let (done, handled) = oneshot::channel();
         self.sessions.peers.send(slot, &request, move |reply| {
             if reply.is_some() {
-                let _ = done.send(Ok(0));
+                let _ = done.send(Ok(None));
             }
         });
         Step::Committing(handled)

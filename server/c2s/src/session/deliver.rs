@@ -14,7 +14,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
 use eider_net::stream::client_stream::{ClientStream, WRITE_HIGH_BYTES};
-use eider_storage::Timestamp;
+use eider_storage::{Position, Timestamp};
 use eider_xep::error_codes;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
@@ -233,7 +233,7 @@ impl Session {
             .with(self.handle.bare.as_str(), |entry| {
                 let entry = entry?;
                 let cleared = debts
-                    .inspect(|position| entry.ledger.pay(*position))
+                    .inspect(|position| entry.ledger.pay(Position(*position)))
                     .count();
                 self.parts.metrics.debts_cleared.inc_by(cleared as u64);
                 fault::reached(Point::DebtCleared);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use eider_core::sessions::Entry;
 use eider_core::sessions::mailbox::Origin;
+use eider_storage::Position;
 use tokio::time::Instant;
 
 use super::Session;
@@ -62,7 +63,9 @@ impl Session {
         let archived = page.messages.iter().filter(|owed| owed.is_archived);
         let mut unfetched = archived.filter(|owed| !fetched.contains(&owed.position));
         let any_unpaid = |entry: Option<&mut Entry>| {
-            entry.is_some_and(|entry| unfetched.any(|owed| !entry.ledger.is_paid(owed.position)))
+            entry.is_some_and(|entry| {
+                unfetched.any(|owed| !entry.ledger.is_paid(Position(owed.position)))
+            })
         };
         self.parts
             .sessions

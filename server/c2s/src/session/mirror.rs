@@ -258,8 +258,8 @@ impl Session {
             sent: sent.collect(),
             heard,
             paid: PaidPositions {
-                up_to: paid.up_to,
-                above: paid.above,
+                up_to: paid.up_to.0,
+                above: paid.numbers_above(),
             },
         })
     }

@@ -26,6 +26,7 @@ use eider_core::sessions::ledger::Holders;
 use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
 use eider_core::sessions::{Entry, SessionHandle};
 use eider_muc::Follow;
+use eider_storage::Position;
 use tokio::time::Instant;
 
 use super::{Progress, Session};
@@ -133,7 +134,8 @@ impl Session {
     /// false if the stanza is not an unpaid message that was sent directly to the account, or if too many are left already.
     pub(super) fn leave_in_storage(&self, delivery: &Delivery) -> bool {
         let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
-        let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
+        let leave =
+            |entry: Option<&mut Entry>| Some(entry?.ledger.leave(Position(debt?), self.handle.key));
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
@@ -269,11 +271,11 @@ impl Session {
                     has_active_list && self.handle.denies_message(&message.stanza)
                 };
                 for denied in owed.extract_if(.., is_denied) {
-                    entry.ledger.add(denied.position, Holders::new());
+                    entry.ledger.add(Position(denied.position), Holders::new());
                     has_denied = true;
                 }
                 owed.into_iter()
-                    .filter(|owed| entry.claim(owed.position, self.handle.key))
+                    .filter(|owed| entry.claim(Position(owed.position), self.handle.key))
                     .collect()
             });
         if let Some(catch_up) = self.catch_up.as_mut() {
@@ -352,7 +354,7 @@ impl Session {
         let record_progress = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger)
         {
             Some(ledger) => {
-                let is_complete = ledger.caught_up(catch_up.cursor, catch_up.drops);
+                let is_complete = ledger.caught_up(Position(catch_up.cursor), catch_up.drops);
                 (is_complete, ledger.take_paid_backlog())
             }
             None => (true, None),

@@ -21,7 +21,7 @@ pub fn store_sender_side(
     done: oneshot::Sender<Stored>,
 ) {
     if own.rows.is_empty() && own.resend_key.is_none() && !own.carbons.sent {
-        let _ = done.send(Ok(0));
+        let _ = done.send(Ok(None));
         return;
     }
     writer.submit_until_stored(own, weight, done);

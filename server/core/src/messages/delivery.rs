@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::{AccountId, PushDue};
+use eider_storage::{AccountId, Position, PushDue};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
@@ -138,7 +138,7 @@ impl LocalDelivery {
 
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
     /// resources. `positions` are those of its committed rows.
-    pub fn deliver(&self, message: &Message, positions: &[i64]) {
+    pub fn deliver(&self, message: &Message, positions: &[Position]) {
         // Confirm first, so that the sender's member archives the message before a reply to it can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
@@ -150,7 +150,7 @@ impl LocalDelivery {
                 .find(|(row, _)| row.outgoing == outgoing)
                 .map(|(row, position)| Stored {
                     owner: row.owner,
-                    position: *position,
+                    position: position.0,
                     archived: row.archived,
                     debt: row.debt,
                 })
@@ -213,7 +213,7 @@ impl LocalDelivery {
 
     /// Records a committed message that could not be delivered as a debt, and tells one of the account's sessions to read it from
     /// storage.
-    pub fn owe(&self, account: &str, position: i64) {
+    pub fn owe(&self, account: &str, position: Position) {
         self.sessions.with(account, |entry| {
             if let Some(entry) = entry {
                 entry.ledger.add(position, Holders::new());
@@ -343,7 +343,7 @@ impl LocalDelivery {
 }
 
 impl Deliver for LocalDelivery {
-    fn committed(&self, message: &Message, positions: &[i64]) {
+    fn committed(&self, message: &Message, positions: &[Position]) {
         // For the offline limit, the message now counts as stored instead of submitted.
         if let Some(owed) = &message.owed {
             owed.stored();
@@ -351,10 +351,10 @@ impl Deliver for LocalDelivery {
         self.deliver(message, positions);
     }
 
-    fn failed(&self, message: &Message, positions: &[i64]) {
+    fn failed(&self, message: &Message, positions: &[Position]) {
         let rows = message.rows.iter().zip(positions);
         // Position 0 means that no row was written, because its owner has been removed.
-        for (_, position) in rows.filter(|(row, position)| row.debt && **position > 0) {
+        for (_, position) in rows.filter(|(row, position)| row.debt && position.0 > 0) {
             self.owe(message.to.bare_str(), *position);
         }
     }
@@ -368,14 +368,14 @@ impl Deliver for LocalDelivery {
         self.sessions.take_dirty_ledgers()
     }
 
-    fn acknowledged(&self, bare: &str, account: AccountId) -> i64 {
+    fn acknowledged(&self, bare: &str, account: AccountId) -> Position {
         self.sessions.with(bare, |entry| {
             // After an account is removed and its name registered again, the ledger may belong to the other account.
             let entry = entry.filter(|entry| {
                 let session = entry.sessions.first();
                 session.is_some_and(|session| session.account == Some(account))
             });
-            entry.map_or(0, |entry| entry.ledger.up_to())
+            entry.map_or(Position(0), |entry| entry.ledger.up_to())
         })
     }
 
@@ -394,7 +394,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     let debt = incoming
         .stored
         .filter(|stored| stored.debt)
-        .map(|stored| stored.position);
+        .map(|stored| Position(stored.position));
     let mut targets = targets(&entry.sessions, incoming);
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
         // None of the chosen sessions is connected, so the connected ones with the highest priority get the message too.
@@ -414,7 +414,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         }
 
         let delivery = Delivery {
-            debt,
+            debt: debt.map(|position| position.0),
             ..Delivery::direct(stanza.clone())
         };
         match handle.mailbox.push(delivery) {
@@ -514,7 +514,7 @@ fn received_carbons(
     entry: &Entry,
     targets: &[Arc<SessionHandle>],
     stanza: &Stanza,
-    debt: Option<i64>,
+    debt: Option<Position>,
 ) -> Holders {
     let mut holders = Holders::new();
     for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
@@ -528,7 +528,7 @@ fn received_carbons(
         let copy = carbons::received(stanza, &handle.bare, &handle.full);
         let debt = if handle.takes_messages() { debt } else { None };
         let copy = Delivery {
-            debt,
+            debt: debt.map(|position| position.0),
             ..Delivery::copy(copy)
         };
         if handle.mailbox.push(copy).is_ok() && debt.is_some() {

@@ -125,7 +125,7 @@ impl Row {
         original: &Message,
         message: usize,
         at: Timestamp,
-        acked_up_to: impl Fn(&str, AccountId) -> i64,
+        acked_up_to: impl Fn(&str, AccountId) -> Position,
     ) -> OwnerRow {
         let (own, peer) = if self.outgoing {
             (&original.from, &original.to)
@@ -145,7 +145,7 @@ impl Row {
                 outgoing: self.outgoing,
             },
             kind: kind(&original.stanza),
-            acked_up_to: Position(acked_up_to(own.bare_str(), self.owner)),
+            acked_up_to: acked_up_to(own.bare_str(), self.owner),
         }
     }
 }

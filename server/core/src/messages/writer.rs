@@ -26,8 +26,7 @@ use eider_base::fault;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
 use eider_storage::{
-    AccountId, Commit, CommitError, NewMessage, OutboxRow, PosRange, Position, Storage, Unknown,
-    Watermark,
+    AccountId, Commit, CommitError, NewMessage, OutboxRow, Position, Storage, Unknown, Watermark,
 };
 use eider_xmpp::payload::visible::is_only_marker;
 use futures_util::future::BoxFuture;
@@ -67,8 +66,8 @@ pub enum NotStored {
     Fenced,
 }
 
-/// The position of a message's last row (0 if it has no rows), or the reason why it was not stored.
-pub type Stored = Result<i64, NotStored>;
+/// The position of a message's last row if it has one, or the reason why it was not stored.
+pub type Stored = Result<Option<Position>, NotStored>;
 
 /// A queued message and the channel for its result.
 pub struct Submission {
@@ -86,13 +85,13 @@ pub struct Submission {
 /// The writer's interface to delivery, implemented in `messages/delivery.rs`.
 pub trait Deliver: Send + Sync {
     /// Delivers a message whose rows were stored at `positions` (in the order of [`Message::rows`]).
-    fn committed(&self, message: &Message, positions: &[i64]);
+    fn committed(&self, message: &Message, positions: &[Position]);
     /// Called if delivering the message panicked, so that its delivery debts remain.
-    fn failed(&self, message: &Message, positions: &[i64]);
+    fn failed(&self, message: &Message, positions: &[Position]);
     /// Takes the acknowledgements that have changed since they were last written.
     fn paid(&self) -> Vec<(AccountId, Acknowledged)>;
     /// The watermark of the account with this bare JID and id, or 0 if it is unknown.
-    fn acknowledged(&self, bare: &str, account: AccountId) -> i64;
+    fn acknowledged(&self, bare: &str, account: AccountId) -> Position;
     /// The outbox sequence number for the next message to this domain.
     fn number(&self, domain: &str) -> i64;
     /// The rows that record a message's push notifications as pending.
@@ -487,24 +486,22 @@ impl WriterTask {
     /// Delivers the messages and answers their senders. `positions` has the positions of all their rows, in the same order.
     fn deliver_batch(&self, messages: Vec<Submission>, positions: &[Position]) {
         let mut rest = positions;
-        let mut row_positions = Vec::with_capacity(2);
         for submission in messages {
             let (own, later) = rest.split_at(submission.message.rows.len().min(rest.len()));
             rest = later;
-            row_positions.clear();
-            row_positions.extend(own.iter().map(|position| position.0));
 
-            self.committed(&submission.message, &row_positions);
+            self.committed(&submission.message, own);
             fault::reached(Point::Routed);
 
-            let last = row_positions.last().copied().unwrap_or_default();
+            // The row of a removed owner has position 0.
+            let last = own.last().copied().filter(|position| position.0 > 0);
             let _ = submission.done.send(Ok(last));
         }
     }
 
     /// Delivers a stored message. If that panics, the message remains owed and the writer continues, because all other messages
     /// depend on this task.
-    fn committed(&self, message: &Message, positions: &[i64]) {
+    fn committed(&self, message: &Message, positions: &[Position]) {
         let delivered = catch_unwind(AssertUnwindSafe(|| {
             self.deliver.committed(message, positions);
         }));
@@ -574,15 +571,8 @@ fn may_succeed_later(error: &eider_storage::Error) -> bool {
 
 fn watermark(paid: &Acknowledged) -> Watermark {
     Watermark {
-        acked_up_to: Position(paid.up_to),
-        acked_above: paid
-            .above
-            .iter()
-            .map(|(first, last)| PosRange {
-                first: Position(*first),
-                last: Position(*last),
-            })
-            .collect(),
+        acked_up_to: paid.up_to,
+        acked_above: paid.above.clone(),
     }
 }
 

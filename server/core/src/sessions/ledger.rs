@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eider_storage::{PosRange, Position};
 use smallvec::SmallVec;
 
 /// The maximum number of debts in memory per account. Beyond it, the ledger drops the debts that no session holds, and the next
@@ -28,23 +29,48 @@ const ACKED_HOLDER: u64 = 0;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Acknowledged {
     /// Every debt at or below this position is paid.
-    pub up_to: i64,
-    /// Paid debts above `up_to`, as inclusive ranges in order.
-    pub above: Vec<(i64, i64)>,
+    pub up_to: Position,
+    /// Paid debts above `up_to`, in order.
+    pub above: Vec<PosRange>,
 }
 
 impl Acknowledged {
+    /// From the form that mirrors and saved sessions have.
+    pub fn from_numbers(up_to: i64, above: &[(i64, i64)]) -> Self {
+        let range = |&(first, last): &(i64, i64)| PosRange {
+            first: Position(first),
+            last: Position(last),
+        };
+        Self {
+            up_to: Position(up_to),
+            above: above.iter().map(range).collect(),
+        }
+    }
+
+    /// The ranges in the form that mirrors and saved sessions have.
+    pub fn numbers_above(&self) -> Vec<(i64, i64)> {
+        self.above
+            .iter()
+            .map(|range| (range.first.0, range.last.0))
+            .collect()
+    }
+
     /// Merges in another set of acknowledged positions.
     pub fn add(&mut self, other: Acknowledged) {
         self.up_to = self.up_to.max(other.up_to);
         let mut ranges = std::mem::take(&mut self.above);
         ranges.extend(other.above);
-        ranges.retain(|range| range.1 > self.up_to);
-        ranges.sort_unstable();
-        for (from, to) in ranges {
+        ranges.retain(|range| range.last > self.up_to);
+        ranges.sort_unstable_by_key(|range| range.first);
+        for range in ranges {
             match self.above.last_mut() {
-                Some(last) if from <= last.1 + 1 => last.1 = last.1.max(to),
-                _ => self.above.push((from.max(self.up_to + 1), to)),
+                Some(earlier) if range.first <= next(earlier.last) => {
+                    earlier.last = earlier.last.max(range.last);
+                }
+                _ => self.above.push(PosRange {
+                    first: range.first.max(next(self.up_to)),
+                    last: range.last,
+                }),
             }
         }
         self.above.truncate(UNPAID_MAX);
@@ -57,15 +83,15 @@ pub struct Ledger {
     /// The positions that were paid when the state was last read from storage, taken for storing, or marked incomplete.
     known_paid: Acknowledged,
     /// The known unpaid debts, with the sessions that hold each.
-    unpaid: BTreeMap<i64, Holders>,
+    unpaid: BTreeMap<Position, Holders>,
     /// The sessions that had no room for a debt and must still read it from storage, even if others have received it.
-    left_in_storage: BTreeMap<i64, Holders>,
+    left_in_storage: BTreeMap<Position, Holders>,
     /// For each session that has read debts from storage, the highest position that it claimed.
-    highest_claimed: BTreeMap<u64, i64>,
+    highest_claimed: BTreeMap<u64, Position>,
     /// Debts that were paid before the archive was read to its end. Empty once the ledger is complete.
-    paid_early: BTreeSet<i64>,
+    paid_early: BTreeSet<Position>,
     /// Highest position seen, paid or not.
-    highest_position: i64,
+    highest_position: Position,
     /// Whether `unpaid` holds every unpaid debt up to `highest_position`.
     complete: bool,
     /// How often debts were dropped because there were too many. A catch-up that started earlier may have skipped them.
@@ -82,7 +108,7 @@ impl Ledger {
         let highest_position = stored
             .above
             .last()
-            .map_or(stored.up_to, |range| range.1.max(stored.up_to));
+            .map_or(stored.up_to, |range| range.last.max(stored.up_to));
         Ledger {
             known_paid: stored,
             unpaid: BTreeMap::new(),
@@ -98,7 +124,7 @@ impl Ledger {
     }
 
     /// Records a committed debt and its holders, unless it is already paid. A debt without holders waits for a catch-up.
-    pub fn add(&mut self, position: i64, holders: Holders) {
+    pub fn add(&mut self, position: Position, holders: Holders) {
         if position <= self.highest_position && self.is_paid(position) {
             return;
         }
@@ -113,7 +139,7 @@ impl Ledger {
 
     /// Records that a session had no room for a debt, which stays unpaid until that session has read it too. Returns false if the
     /// debt is paid, or if too many are left in storage.
-    pub fn leave(&mut self, position: i64, session: u64) -> bool {
+    pub fn leave(&mut self, position: Position, session: u64) -> bool {
         let can_leave =
             self.left_in_storage.len() < LEFT_MAX && self.unpaid.contains_key(&position);
         if can_leave {
@@ -134,7 +160,7 @@ impl Ledger {
             let holders = self.unpaid.get(position);
             holders.is_some_and(|holders| holders.contains(&ACKED_HOLDER))
         };
-        left.map(|(position, _)| (*position, is_acked(position)))
+        left.map(|(position, _)| (position.0, is_acked(position)))
             .collect()
     }
 
@@ -142,13 +168,13 @@ impl Ledger {
     pub fn restore_left_debts(&mut self, left: &[(i64, bool)], session: u64) {
         for (position, is_acked) in left {
             let holders = is_acked.then_some(ACKED_HOLDER);
-            self.add(*position, holders.into_iter().collect());
-            self.leave(*position, session);
+            self.add(Position(*position), holders.into_iter().collect());
+            self.leave(Position(*position), session);
         }
     }
 
     /// Clears the record that a session left this debt in storage, and returns whether there was one.
-    fn take_left(&mut self, position: i64, session: u64) -> bool {
+    fn take_left(&mut self, position: Position, session: u64) -> bool {
         let Some(readers) = self.left_in_storage.get_mut(&position) else {
             return false;
         };
@@ -168,7 +194,7 @@ impl Ledger {
 
     /// Whether live delivery can skip this session, because its catch-up read the message between the commit and the live delivery.
     /// The session then holds the debt, or has read past it. Other sessions still get the message, even if it is paid.
-    pub fn can_skip_live(&self, position: i64, session: u64) -> bool {
+    pub fn can_skip_live(&self, position: Position, session: u64) -> bool {
         let has_read = || self.highest_claimed.get(&session) >= Some(&position);
         position <= self.highest_position
             && match self.unpaid.get(&position) {
@@ -195,7 +221,7 @@ impl Ledger {
     /// connected one. A session that has left the debt in storage always gets it.
     pub fn claim(
         &mut self,
-        position: i64,
+        position: Position,
         session: u64,
         is_connected: impl Fn(u64) -> bool,
     ) -> bool {
@@ -215,7 +241,7 @@ impl Ledger {
 
     /// Marks a debt as paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
     /// may not know the debt yet, if the client fetched it from the archive.
-    pub fn pay(&mut self, position: i64) {
+    pub fn pay(&mut self, position: Position) {
         // Another session must still read the message, so the debt stays unpaid, and only the acknowledgement is recorded.
         if self.left_in_storage.contains_key(&position)
             && let Some(holders) = self.unpaid.get_mut(&position)
@@ -258,7 +284,7 @@ impl Ledger {
 
     /// Records that the archive was read to its end, so that every unpaid debt is known. Returns false if debts were dropped
     /// during the catch-up. It may have skipped them, and must be repeated.
-    pub fn caught_up(&mut self, last_position: i64, drops_at_start: u64) -> bool {
+    pub fn caught_up(&mut self, last_position: Position, drops_at_start: u64) -> bool {
         if drops_at_start != self.drops {
             return false;
         }
@@ -281,14 +307,14 @@ impl Ledger {
             .any(|readers| readers.contains(&session))
     }
 
-    pub fn is_paid(&self, position: i64) -> bool {
+    pub fn is_paid(&self, position: Position) -> bool {
         position <= self.known_paid.up_to
             || self.paid_early.contains(&position)
             || self
                 .known_paid
                 .above
                 .iter()
-                .any(|(from, to)| (*from..=*to).contains(&position))
+                .any(|range| (range.first..=range.last).contains(&position))
             || (self.complete
                 && position <= self.highest_position
                 && !self.unpaid.contains_key(&position))
@@ -303,10 +329,10 @@ impl Ledger {
     }
 
     /// Every debt at or below this position is paid.
-    pub fn up_to(&self) -> i64 {
+    pub fn up_to(&self) -> Position {
         match self.unpaid.first_key_value() {
             _ if !self.complete => self.known_paid.up_to,
-            Some((first, _)) => first - 1,
+            Some((first, _)) => previous(*first),
             None => self.highest_position,
         }
     }
@@ -335,12 +361,12 @@ impl Ledger {
 
     fn paid_if_incomplete(&self) -> Acknowledged {
         let mut paid = self.known_paid.clone();
-        let early = self
-            .paid_early
-            .iter()
-            .map(|position| (*position, *position));
+        let early = self.paid_early.iter().map(|position| PosRange {
+            first: *position,
+            last: *position,
+        });
         paid.add(Acknowledged {
-            up_to: 0,
+            up_to: Position(0),
             above: early.collect(),
         });
         paid
@@ -364,23 +390,34 @@ impl Ledger {
             };
         };
         let mut above = Vec::new();
-        let mut from = first + 1;
+        let mut from = next(first);
         for &next_unpaid in self
             .unpaid
             .keys()
             .skip(1)
-            .chain([&(self.highest_position + 1)])
+            .chain([&next(self.highest_position)])
         {
             if next_unpaid > from {
-                above.push((from, next_unpaid - 1));
+                above.push(PosRange {
+                    first: from,
+                    last: previous(next_unpaid),
+                });
             }
-            from = next_unpaid + 1;
+            from = next(next_unpaid);
         }
         Acknowledged {
-            up_to: first - 1,
+            up_to: previous(first),
             above,
         }
     }
+}
+
+fn next(position: Position) -> Position {
+    Position(position.0 + 1)
+}
+
+fn previous(position: Position) -> Position {
+    Position(position.0 - 1)
 }
 
 #[cfg(test)]

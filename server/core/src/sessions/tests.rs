@@ -74,7 +74,7 @@ fn a_recreated_account_does_not_inherit_acknowledgements() {
     let sessions = Sessions::default();
     let old = session(1);
     let paid = Acknowledged {
-        up_to: 500,
+        up_to: Position(500),
         above: Vec::new(),
     };
     assert!(sessions.insert(&old, paid, 9).is_ok());
@@ -84,7 +84,7 @@ fn a_recreated_account_does_not_inherit_acknowledgements() {
     sessions.remove(&old, |_| {});
     assert!(enter().is_ok());
     let claimed = sessions.with("anna@localhost", |entry| {
-        entry.is_some_and(|entry| entry.claim(1, new.key))
+        entry.is_some_and(|entry| entry.claim(Position(1), new.key))
     });
     assert!(claimed, "its first message is not paid");
 }

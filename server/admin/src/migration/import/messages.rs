@@ -327,7 +327,7 @@ fn notify_sessions(owner: &Owner<'_>, positions: &[i64]) {
         let Some(entry) = entry else { return };
         // No session holds these debts yet, so one of them is told to read the messages from the database.
         for position in positions {
-            entry.ledger.add(*position, Holders::new());
+            entry.ledger.add(Position(*position), Holders::new());
         }
         entry.request_owed_read();
     });

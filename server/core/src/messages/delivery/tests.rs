@@ -61,7 +61,9 @@ fn a_message_read_from_storage_before_its_delivery_arrives_once() {
     let (sessions, delivery) = setup();
     let reading = online(&sessions, "a@h/reading");
     let other = online(&sessions, "a@h/other");
-    let claim = |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, reading.key));
+    let claim = |entry: Option<&mut Entry>| {
+        entry.is_some_and(|entry| entry.claim(Position(1), reading.key))
+    };
     assert!(sessions.with("a@h", claim));
     assert!(deliver(&delivery, 1));
     assert!(deliver(&delivery, 2));
@@ -76,8 +78,8 @@ fn a_message_acknowledged_before_its_delivery_still_reaches_the_other_sessions()
     let other = online(&sessions, "a@h/other");
     sessions.with("a@h", |entry| {
         let entry = entry.expect("it has sessions");
-        assert!(entry.claim(1, reading.key));
-        entry.ledger.pay(1);
+        assert!(entry.claim(Position(1), reading.key));
+        entry.ledger.pay(Position(1));
     });
     assert!(deliver(&delivery, 1));
     let queued = |handle: &SessionHandle| handle.mailbox.take_stanzas().len();
@@ -90,7 +92,7 @@ fn a_message_refused_by_a_closing_session_goes_to_the_next_session() {
     let ending = online(&sessions, "a@h/ending");
     sessions.with("a@h", |entry| {
         if let Some(entry) = entry {
-            entry.ledger.caught_up(0, 0);
+            entry.ledger.caught_up(Position(0), 0);
         }
     });
     ending.mailbox.close();
@@ -110,14 +112,14 @@ fn an_undelivered_message_stays_unacknowledged_and_is_read_from_storage() {
             check(&mut entry.expect("it has sessions").ledger)
         });
     };
-    ledger(&|ledger| assert!(ledger.caught_up(10, 0)));
-    delivery.owe("a@h", 11);
+    ledger(&|ledger| assert!(ledger.caught_up(Position(10), 0)));
+    delivery.owe("a@h", Position(11));
     assert!(deliver(&delivery, 12));
     ledger(&|ledger| {
-        ledger.pay(12);
+        ledger.pay(Position(12));
         // The watermark stays at 10, because message 11 is still unacknowledged.
         let acknowledged = ledger.take_dirty().map(|acknowledged| acknowledged.up_to);
-        assert_eq!(acknowledged, Some(10));
+        assert_eq!(acknowledged, Some(Position(10)));
     });
     let controls = successor.mailbox.close().controls;
     assert!(matches!(controls.as_slice(), [Control::CatchUp]));
@@ -132,7 +134,8 @@ fn messages_of_a_panicked_session_can_go_to_another_session() {
     panicked.mailbox.close();
     let successor = online(&sessions, "a@h/successor");
     sessions.remove(&panicked, |_| {});
-    let claim =
-        |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, successor.key));
+    let claim = |entry: Option<&mut Entry>| {
+        entry.is_some_and(|entry| entry.claim(Position(1), successor.key))
+    };
     assert!(sessions.with("a@h", claim));
 }

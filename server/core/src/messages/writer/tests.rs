@@ -36,7 +36,7 @@ impl EndlessLoad {
 }
 
 impl Deliver for EndlessLoad {
-    fn committed(&self, _: &Message, _: &[i64]) {
+    fn committed(&self, _: &Message, _: &[Position]) {
         let delivered = self.delivered.fetch_add(1, Ordering::Relaxed);
         if delivered < LOAD_MESSAGES && self.acknowledgement_reads.load(Ordering::Relaxed) == 0 {
             self.submit();
@@ -45,7 +45,7 @@ impl Deliver for EndlessLoad {
         assert!(delivered > 0, "the first delivery panics");
     }
 
-    fn failed(&self, _: &Message, positions: &[i64]) {
+    fn failed(&self, _: &Message, positions: &[Position]) {
         assert_eq!(positions.len(), 1);
         self.failed.fetch_add(1, Ordering::Relaxed);
     }
@@ -55,8 +55,8 @@ impl Deliver for EndlessLoad {
         Vec::new()
     }
 
-    fn acknowledged(&self, _: &str, _: AccountId) -> i64 {
-        0
+    fn acknowledged(&self, _: &str, _: AccountId) -> Position {
+        Position(0)
     }
 
     fn number(&self, _: &str) -> i64 {
