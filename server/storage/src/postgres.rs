@@ -1,5 +1,5 @@
 //! The PostgreSQL engine: separate pools for logins, archive queries and long operations, and one connection that writes the
-//! archive. A `PooledConnection` is a connection borrowed from a pool, and is unrelated to a cluster member's pooled.
+//! archive.
 
 mod access;
 mod accounts;

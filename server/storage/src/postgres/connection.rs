@@ -8,7 +8,7 @@ use sqlx::postgres::{PgConnection, PgDatabaseError, PgRow, PgSeverity};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row};
 use tokio::time::Instant;
 
-use super::failover::{Hosts, PrimaryWatch};
+use super::failover::{ConnectError, Hosts, PrimaryWatch};
 use super::fence::Membership;
 use super::latency::Latency;
 use crate::{Error, PostgresConfig};
@@ -153,7 +153,11 @@ impl Setup {
     pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, PrimaryWatch), Error>> {
         Box::pin(async move {
             self.check_fence()?;
-            let (mut connection, primary_watch) = self.hosts.connect(self).await?;
+            let (mut connection, primary_watch) = self
+                .hosts
+                .connect(self)
+                .await
+                .map_err(ConnectError::into_error)?;
             if let Some(membership) = &self.membership {
                 primary_watch
                     .setup_step(Box::pin(membership.enter(&mut connection)))

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use sqlx::Connection as _;
 
-use super::failover::POOL_SIZE_ADVICE;
+use super::failover::{ConnectError, POOL_SIZE_ADVICE};
 use super::get;
 use super::pool::{Pool, PooledConnection};
 use crate::{Description, Error, Finding};
@@ -173,14 +173,14 @@ pub(super) async fn pooler_finding(
     drop(pooled);
     let total: i64 = get(&row, 0)?;
     let unopened = total - get::<i64>(&row, 1)?;
-    let attempts = (0..unopened.min(TEST_CONNECTIONS_MAX)).map(|_| pool.connect_unpooled());
+    let attempts =
+        (0..unopened.min(TEST_CONNECTIONS_MAX)).map(|_| pool.setup.hosts.connect(&pool.setup));
     let mut is_full = false;
     for attempt in join_all(attempts.collect::<Vec<_>>()).await {
         match attempt {
-            Ok(connection) => drop(connection.close().await),
-            // A full pooler accepts the login, and then does not answer the first statement. Only the error for that case
-            // contains `POOL_SIZE_ADVICE`. Other errors say nothing about a pooler.
-            Err(error) => is_full |= error.to_string().contains(POOL_SIZE_ADVICE),
+            Ok((connection, _)) => drop(connection.close().await),
+            Err(ConnectError::SilentAfterLogin(_)) => is_full = true,
+            Err(ConnectError::Other(_)) => {}
         }
     }
     Ok(is_full.then(|| {

@@ -45,6 +45,27 @@ const OLD_PRIMARY: &str = "the server is an old primary: a standby was promoted 
 /// The interval at which all hosts are polled to find the primary.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Why no connection was opened.
+pub(super) enum ConnectError {
+    /// The login succeeded, but the first statement got no answer. A full pooler behaves like this.
+    SilentAfterLogin(Error),
+    Other(Error),
+}
+
+impl From<Error> for ConnectError {
+    fn from(error: Error) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl ConnectError {
+    pub(super) fn into_error(self) -> Error {
+        match self {
+            Self::SilentAfterLogin(error) | Self::Other(error) => error,
+        }
+    }
+}
+
 /// The current knowledge about which server is the primary.
 #[derive(Debug, Clone, Copy, Default)]
 struct PrimaryState {
@@ -240,7 +261,7 @@ impl Hosts {
     pub(super) async fn connect(
         self: &Arc<Hosts>,
         setup: &Setup,
-    ) -> Result<(PgConnection, PrimaryWatch), Error> {
+    ) -> Result<(PgConnection, PrimaryWatch), ConnectError> {
         if self.may_fail_over {
             self.start_polling().await;
         }
@@ -249,14 +270,21 @@ impl Hosts {
         }
         let first = self.state.borrow().current;
         let mut failures = Vec::new();
+        let mut is_silent = false;
         for index in (first..self.all.len()).chain(0..first) {
             let failure = match self.open(index, setup, HOST_TIMEOUT).await {
                 Ok(connected) => return Ok(connected),
                 Err(failure) => failure,
             };
-            failures.push((address(&self.all[index]), failure));
+            is_silent |= matches!(failure, ConnectError::SilentAfterLogin(_));
+            failures.push((address(&self.all[index]), failure.into_error()));
         }
-        Err(combine_errors(&failures))
+
+        let error = combine_errors(&failures);
+        if is_silent {
+            return Err(ConnectError::SilentAfterLogin(error));
+        }
+        Err(ConnectError::Other(error))
     }
 
     /// Connects to one server and sets the connection up, unless another server becomes the primary meanwhile.
@@ -265,12 +293,12 @@ impl Hosts {
         index: usize,
         setup: &Setup,
         login_timeout: Duration,
-    ) -> Result<(PgConnection, PrimaryWatch), Error> {
+    ) -> Result<(PgConnection, PrimaryWatch), ConnectError> {
         let previous_primary = self.primary_watch();
         let mut connection = tokio::select! {
             biased;
             connection = self.log_in(index, login_timeout) => connection?,
-            () = previous_primary.superseded() => return Err(Error::Unavailable(PRIMARY_CHANGED.into())),
+            () = previous_primary.superseded() => return Err(Error::Unavailable(PRIMARY_CHANGED.into()).into()),
         };
         let preparing = Box::pin(async {
             setup.prepare(&mut connection).await?;
@@ -284,11 +312,11 @@ impl Hosts {
             Ok(primary_watch) => Ok((connection, primary_watch)),
             // A pooler accepts the login itself, and then holds the first statement until a connection is free.
             Err(Error::Unavailable(text)) if text == NO_RESPONSE => {
-                Err(Error::Unavailable(format!(
+                Err(ConnectError::SilentAfterLogin(Error::Unavailable(format!(
                     "{text} after the login; a pooler in front of it may have {NO_FREE_CONNECTION} {POOL_SIZE_ADVICE}"
-                )))
+                ))))
             }
-            Err(failure) => Err(failure),
+            Err(failure) => Err(ConnectError::Other(failure)),
         }
     }
 

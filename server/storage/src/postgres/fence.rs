@@ -5,8 +5,7 @@
 //! none holds the lock. A connection that already had the lock is terminated, and one that takes it later sees the mark. Writes
 //! need no extra check, and a process that freezes inside a transaction cannot block the others.
 //!
-//! A `Run` consists of the cluster's id and its `incarnation`, a number that is unique within the cluster. A `PooledConnection` here is a
-//! connection that is borrowed from a pool; it is unrelated to a member's pooled.
+//! A `Run` consists of the cluster's id and its `incarnation`, a number that is unique within the cluster.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

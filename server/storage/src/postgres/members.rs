@@ -5,8 +5,7 @@
 //! it. Every connection whose `Setup` has a `Membership` takes the shared lock. The connections here belong to no run
 //! (`Membership::new(None)`), so they can be used before the process has one, and fencing does not close them.
 //!
-//! A `PooledConnection` is a connection borrowed from a pool, and unrelated to a member's pooled. `Error::Unavailable` means that a statement
-//! was not executed, and `Error::Unknown` that it may have been committed.
+//! `Error::Unavailable` means that a statement was not executed, and `Error::Unknown` that it may have been committed.
 
 pub(crate) mod ownership;
 

@@ -77,7 +77,7 @@ impl Drop for WaitingGuard<'_> {
 /// Connections to one server for one purpose.
 pub(crate) struct Pool {
     name: &'static str,
-    setup: Setup,
+    pub(super) setup: Setup,
     deadline: Duration,
     connections_max: u32,
     permits: Arc<Semaphore>,
