@@ -1,14 +1,19 @@
 //! Makes single tables of PostgreSQL fail as if their statements had timed out. A request that needs such a table must get a
-//! temporary error, and must succeed when it is repeated.
+//! temporary error, and must succeed when it is repeated. Work that has no request to answer must be repeated by the server.
 
-use anyhow::{Result, ensure};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
+use eider_tests::scripts::xml::Node;
 
 const PASSWORD: &str = "pencil";
 const TRY_AGAIN: &str = "iq error wait resource-constraint";
 const DONE: &str = "iq result";
+const ROOM: &str = "room@conference.localhost";
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Setup {
     server: Server,
@@ -28,6 +33,54 @@ impl Setup {
         Ok(())
     }
 
+    async fn commit_failures(&self) -> Result<f64> {
+        let metrics = self.server.metrics().await?;
+        let count = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("eider_commit_failures_total "));
+        Ok(count.context("no count of failed commits")?.parse()?)
+    }
+
+    /// Sends a stanza, and refuses the archive rows that match `condition` until a commit has failed.
+    async fn fail_commit(&self, client: &mut Client, stanza: &str, condition: &str) -> Result<()> {
+        let before = self.commit_failures().await?;
+        self.sql(&format!(
+            "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE query_canceled; END $$;
+             CREATE TRIGGER fail BEFORE INSERT ON archive FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION fail()"
+        ))?;
+
+        client.send(stanza.as_bytes()).await?;
+        let began = Instant::now();
+        while self.commit_failures().await? == before {
+            ensure!(began.elapsed() < TIMEOUT, "no commit has failed");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        self.replace_failure("trigger", "RETURN NEW")
+    }
+
+    /// Unlike `recover`, this locks no table, so it cannot deadlock with the server's next attempt.
+    fn replace_failure(&self, returns: &str, body: &str) -> Result<()> {
+        self.sql(&format!(
+            "CREATE OR REPLACE FUNCTION fail() RETURNS {returns} STABLE LANGUAGE plpgsql AS $$ BEGIN {body}; END $$"
+        ))
+        .map(drop)
+    }
+
+    /// Replaces `pending_request`, which every read of an account counts, by a view that calls `fail()`.
+    fn fail_requests(&self, condition: &str, view: &str) -> Result<()> {
+        let body = format!("IF {condition} THEN RAISE query_canceled; END IF; RETURN true");
+        self.replace_failure("boolean", &body)?;
+        self.sql(&format!(
+            "ALTER TABLE pending_request RENAME TO stored; CREATE VIEW pending_request AS {view}"
+        ))
+        .map(drop)
+    }
+
+    fn recover_requests(&self) -> Result<()> {
+        self.sql("DROP FUNCTION fail CASCADE; ALTER TABLE stored RENAME TO pending_request")
+            .map(drop)
+    }
+
     fn recover(&self) -> Result<()> {
         self.sql("DROP FUNCTION fail CASCADE").map(drop)
     }
@@ -44,7 +97,7 @@ async fn set(client: &mut Client, payload: &str, expected: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_that_is_only_partly_done_is_not_confirmed() -> Result<()> {
+async fn work_is_repeated_or_its_client_is_told() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     let url = database.database("eider")?;
     let config = format!(
@@ -52,14 +105,21 @@ async fn a_request_that_is_only_partly_done_is_not_confirmed() -> Result<()> {
          [[components]]\nname = 'push.localhost'\nsecret = 'not-used-here'"
     );
     let server = Server::start(Kind::Eider, &config)?;
-    let users = ["anna", "bert", "carol", "dave"].map(str::to_owned);
+    let users = ["anna", "bert", "carol", "dave", "erin", "fred"].map(str::to_owned);
     server.add_accounts(&users, PASSWORD).await?;
 
     let setup = Setup { server, database };
     a_new_password_ends_push(&setup).await?;
     a_removal_cancels_subscriptions(&setup).await?;
     an_unreadable_vcard_is_not_replaced(&setup).await?;
-    an_abuse_report_is_stored(&setup).await
+    an_abuse_report_is_stored(&setup).await?;
+
+    let mut erin = setup.log_in("erin", "desk").await?;
+    let mut fred = setup.log_in("fred", "desk").await?;
+    a_photo_reaches_pep(&setup, &mut erin).await?;
+    a_pending_request_arrives(&setup, &mut erin, &mut fred).await?;
+    a_room_stores_notices_and_copies(&setup, &mut erin, &mut fred).await?;
+    a_privacy_list_hides_presence(&setup, &mut erin, &mut fred).await
 }
 
 async fn a_new_password_ends_push(setup: &Setup) -> Result<()> {
@@ -133,4 +193,111 @@ async fn an_abuse_report_is_stored(setup: &Setup) -> Result<()> {
     set(&mut dave, block, DONE).await?;
     ensure!(setup.sql("SELECT count(*) FROM abuse_report")? == "1");
     Ok(())
+}
+
+fn contains(text: &str) -> impl Fn(&Node) -> bool {
+    move |node| node.to_string().contains(text)
+}
+
+async fn a_photo_reaches_pep(setup: &Setup, erin: &mut Client) -> Result<()> {
+    let card = "<vCard xmlns='vcard-temp'><PHOTO><TYPE>image/png</TYPE><BINVAL>AAAA</BINVAL></PHOTO></vCard>";
+    setup.fail_writes("INSERT", "pubsub_item")?;
+    set(erin, card, TRY_AGAIN).await?;
+
+    setup.recover()?;
+    set(erin, card, DONE).await?;
+    let items = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:avatar:metadata'/></pubsub>";
+    let answer = erin.ask("get", "items", items).await?;
+    ensure!(answer.to_string().contains("image/png"), "{answer}");
+    Ok(())
+}
+
+async fn a_pending_request_arrives(
+    setup: &Setup,
+    erin: &mut Client,
+    fred: &mut Client,
+) -> Result<()> {
+    fred.send(b"<presence/><presence to='erin@localhost' type='subscribe'/>")
+        .await?;
+    fred.barrier().await?;
+
+    let view = "SELECT account, sender, at, CASE WHEN fail() THEN stanza END AS stanza FROM stored";
+    setup.fail_requests("true", view)?;
+    erin.send(b"<presence/>").await?;
+    erin.barrier().await?;
+
+    setup.replace_failure("boolean", "RETURN true")?;
+    erin.until(|node| node.attr("type") == Some("subscribe"))
+        .await?;
+    setup.recover_requests()
+}
+
+async fn a_room_stores_notices_and_copies(
+    setup: &Setup,
+    erin: &mut Client,
+    fred: &mut Client,
+) -> Result<()> {
+    let create = ["room", "create", ROOM, "--owner", "erin@localhost"].map(str::to_owned);
+    setup.server.command(&create, "").await?;
+    join(erin, "erin").await?;
+    let add = format!(
+        "<iq type='set' id='add' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
+         <item affiliation='member' jid='fred@localhost' nick='fred'/></query></iq>"
+    );
+    erin.send(add.as_bytes()).await?;
+    fred.until(contains("code='101'")).await?;
+
+    let id = setup.sql("SELECT id FROM account WHERE localpart = 'fred'")?;
+    let is_freds = format!("NEW.owner = {id}");
+    let mention = format!(
+        "<message type='groupchat' to='{ROOM}'><body>fred, are you there?</body></message>"
+    );
+    setup.fail_commit(erin, &mention, &is_freds).await?;
+    fred.until(contains("urn:xmpp:mmn:0")).await?;
+    setup.recover()?;
+
+    join(fred, "fred").await?;
+    let private =
+        format!("<message type='chat' to='{ROOM}/erin'><body>only for you</body></message>");
+    setup.fail_commit(fred, &private, &is_freds).await?;
+    erin.until(contains("only for you")).await?;
+    // The query waits until the earlier message is handled.
+    fred.send(b"<iq type='set' id='all'><query xmlns='urn:xmpp:mam:2'/></iq>")
+        .await?;
+    fred.until(contains("only for you")).await?;
+    setup.recover()
+}
+
+async fn join(client: &mut Client, nick: &str) -> Result<()> {
+    let presence = format!(
+        "<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    client.send(presence.as_bytes()).await?;
+    client.until(contains("<subject")).await.map(drop)
+}
+
+async fn a_privacy_list_hides_presence(
+    setup: &Setup,
+    erin: &mut Client,
+    fred: &mut Client,
+) -> Result<()> {
+    let is_from_erin = |node: &Node| node.attr("from") == Some("erin@localhost/desk");
+    erin.send(b"<presence to='fred@localhost' type='subscribed'/>")
+        .await?;
+    fred.until(is_from_erin).await?;
+    let list = "<query xmlns='jabber:iq:privacy'><list name='quiet'>\
+                <item type='jid' value='fred@localhost' action='deny' order='1'/></list></query>";
+    set(erin, list, DONE).await?;
+
+    // Accounts become unreadable as soon as the change is stored.
+    let version = "SELECT blocked_version FROM account WHERE localpart = 'erin'";
+    let is_stored = format!("({version}) > {}", setup.sql(version)?);
+    setup.fail_requests(&is_stored, "SELECT * FROM stored WHERE fail()")?;
+    let default = "<query xmlns='jabber:iq:privacy'><default name='quiet'/></query>";
+    set(erin, default, TRY_AGAIN).await?;
+
+    setup.replace_failure("boolean", "RETURN true")?;
+    fred.until(|node| is_from_erin(node) && node.attr("type") == Some("unavailable"))
+        .await
+        .map(drop)
 }
