@@ -44,7 +44,7 @@ resource "terraform_data" "deployment" {
       condition     = self.input == one(var.kms_key[*].arn)
       error_message = <<-EOT
         kms_key cannot change, because RDS cannot change the key of a database. This deployment was created with
-        ${coalesce(self.input, "no kms_key")}. See "Your own KMS key" in docs/deploy/aws.md.
+        ${coalesce(self.input, "no kms_key")}. See "Your own KMS key" in docs/deploy/aws-company.md.
       EOT
     }
   }

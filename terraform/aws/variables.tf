@@ -134,7 +134,7 @@ variable "backup_window" {
 }
 
 variable "reader" {
-  description = "Whether a read replica answers archive queries. Decide before the first apply; see docs/deploy/aws.md."
+  description = "Whether a read replica answers archive queries. Decide before the first apply; see docs/deploy/aws-databases.md."
   type        = bool
   default     = false
 }
@@ -153,7 +153,7 @@ variable "calls" {
     condition     = !(var.calls && var.nat)
     error_message = <<-EOT
       With nat, the instances have no public addresses, so they cannot relay calls. Remove calls, and name a separate TURN server
-      in the options calls.external_server and calls.secret. See docs/deploy/aws.md.
+      in the options calls.external_server and calls.secret. See docs/deploy/aws-features.md.
     EOT
   }
   validation {

@@ -212,7 +212,7 @@ class Stage:
         self.snapshots[name] = self.database.snapshot()
 
     def restore(self, name: str) -> None:
-        """Follows docs/deploy/aws.md. The old database keeps running."""
+        """Follows docs/deploy/aws-databases.md. The old database keeps running."""
         self.service.tofu("state", "rm", "aws_db_instance.main")
         self.variables["restore_snapshot"] = name
         self.upgrade(Path(self.variables["binary"]))
