@@ -14,7 +14,7 @@ pub(super) const UNREACHABLE: Kind = Kind {
     symptom: Symptom::Messages,
     what: "the database cannot be used: {reason}",
     effect: "users cannot log in, and messages bounce with resource-constraint",
-    remedy: "for PostgreSQL, test the value of storage.dsn with `psql \"$DSN\" -c 'select 1'`; for SQLite, check the \
+    remedy: "for PostgreSQL, run `psql 'DSN' -c 'select 1'` with the value of storage.dsn; for SQLite, check the \
              permissions in the data directory",
 };
 
