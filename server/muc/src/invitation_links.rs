@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use eider_config::Feature;
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
 use eider_storage::{AccountId, Error, RoomMembership};
 use eider_xmpp::element::Element;
@@ -19,6 +20,7 @@ use crate::affiliation::Affiliations;
 use crate::blocking::{Parties, Party};
 use crate::config::RoomConfig;
 use crate::refuse;
+use crate::room::{Effects, Room};
 use crate::routing::WeakRooms;
 use crate::service::Rooms;
 
@@ -68,6 +70,22 @@ fn invitation(room: &BareJid, config: &RoomConfig, inviter: &BareJid) -> Stanza 
     Stanza::from_element(&message)
 }
 
+fn new_membership(account: &str) -> RoomChange {
+    RoomChange {
+        affiliations: vec![(account.to_owned(), "member".to_owned())],
+        ..RoomChange::default()
+    }
+}
+
+impl Room {
+    pub(crate) fn admit_invitee(&self, account: &str, out: &mut Effects) {
+        if BareJid::parse(account).is_ok_and(|jid| self.affiliations.of(&jid) == Affiliation::None)
+        {
+            self.apply_operator_change(&new_membership(account), out);
+        }
+    }
+}
+
 impl Rooms {
     pub(crate) async fn invitable(&self, inviter: &BareJid) -> Result<Vec<InvitableRoom>, Error> {
         let config = self.0.config.borrow().clone();
@@ -109,6 +127,13 @@ impl Rooms {
             }
         }
 
+        // A filter can take long. The right is checked after this read, so that it covers the password that is sent.
+        let record = self.0.storage.room_get(id).await.ok()??;
+        let rooms = self.invitable(inviter).await.ok()?;
+        let Some(room) = rooms.into_iter().find(|room| room.id == id) else {
+            return Some(());
+        };
+
         let affiliation = self.stored_affiliation(&room.jid, invitee).await.ok()?;
         if affiliation == Affiliation::Outcast {
             return Some(());
@@ -117,7 +142,6 @@ impl Rooms {
             self.add_invited_member(&room.jid, invitee).await?;
         }
 
-        let record = self.0.storage.room_get(id).await.ok()??;
         let config: RoomConfig = serde_json::from_slice(&record.settings.config).ok()?;
         let message = invitation(&room.jid, &config, inviter);
         if let Err(error) = self.0.post.send(&message, &invitee.to_jid()).await {
@@ -170,12 +194,13 @@ impl Rooms {
 
     /// An order reports no failure, so its result is read from the database.
     async fn add_invited_member(&self, room: &BareJid, account: &BareJid) -> Option<()> {
-        let change = RoomChange {
-            affiliations: vec![(account.as_str().to_owned(), "member".to_owned())],
-            ..RoomChange::default()
+        let order = if self.0.sessions.peers.all_support(FeatureLevel::V0_4) {
+            RoomOrder::Admit(account.as_str().to_owned())
+        } else {
+            RoomOrder::Set(new_membership(account.as_str()))
         };
         let router = WeakRooms(Arc::downgrade(&self.0));
-        router.order(room, RoomOrder::Set(change)).await;
+        router.order(room, order).await;
 
         let stored = self.stored_affiliation(room, account).await.ok()?;
         (stored >= Affiliation::Member).then_some(())

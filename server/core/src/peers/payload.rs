@@ -47,6 +47,8 @@ pub enum Order {
         affiliations: Vec<(String, String)>,
         subscriptions: Vec<(String, Option<String>)>,
     },
+    /// Makes an account a member, unless it has an affiliation. Needs `FeatureLevel::V0_4`.
+    Admit(String),
 }
 
 /// A change to an account.

@@ -47,11 +47,14 @@ pub enum RoomOrder {
     End(RoomGone),
     /// Changes its configuration or affiliations.
     Set(RoomChange),
+    /// Makes an account a member, unless it has an affiliation, such as a ban.
+    Admit(String),
 }
 
 impl From<RoomOrder> for Order {
     fn from(order: RoomOrder) -> Order {
         match order {
+            RoomOrder::Admit(account) => Order::Admit(account),
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
             RoomOrder::Set(change) if change.subscriptions.is_empty() => {
                 Order::Set(change.fields, change.affiliations)
@@ -68,6 +71,7 @@ impl From<RoomOrder> for Order {
 impl From<Order> for RoomOrder {
     fn from(order: Order) -> RoomOrder {
         match order {
+            Order::Admit(account) => RoomOrder::Admit(account),
             Order::End(until, address, reason) => RoomOrder::End(RoomGone {
                 until: Timestamp(until),
                 address,

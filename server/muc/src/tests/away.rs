@@ -101,3 +101,26 @@ fn replies_and_explicit_mentions_count() {
         assert_eq!(mentioned, expected, "{content}");
     }
 }
+
+#[test]
+fn a_link_replaces_no_affiliation() {
+    use eider_core::presence::RoomOrder;
+
+    let known = [
+        ("owner@x", Affiliation::Owner),
+        ("admin@x", Affiliation::Admin),
+        ("banned@x", Affiliation::Outcast),
+        ("spam.example", Affiliation::Outcast),
+    ];
+    let mut bench = Bench::new(RoomConfig::default(), &known);
+    for (account, expected) in [
+        ("new@x", Affiliation::Member),
+        ("admin@x", Affiliation::Admin),
+        ("banned@x", Affiliation::Outcast),
+        ("any@spam.example", Affiliation::Outcast),
+    ] {
+        bench.apply(Event::Ordered(RoomOrder::Admit(account.to_owned())));
+        let jid = BareJid::parse(account).unwrap();
+        assert_eq!(bench.room.affiliations.of(&jid), expected, "{account}");
+    }
+}
