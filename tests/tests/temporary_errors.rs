@@ -41,13 +41,20 @@ impl Setup {
         Ok(count.context("no count of failed commits")?.parse()?)
     }
 
+    /// Refuses the archive rows that match `condition`. The trigger is never dropped, because that locks the table and its
+    /// partitions, and could deadlock with the server.
+    fn refuse_archive_rows(&self, condition: &str) -> Result<()> {
+        self.sql(&format!(
+            "CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS
+             $$ BEGIN IF {condition} THEN RAISE query_canceled; END IF; RETURN NEW; END $$"
+        ))
+        .map(drop)
+    }
+
     /// Sends a stanza, and refuses the archive rows that match `condition` until a commit has failed.
     async fn fail_commit(&self, client: &mut Client, stanza: &str, condition: &str) -> Result<()> {
         let before = self.commit_failures().await?;
-        self.sql(&format!(
-            "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE query_canceled; END $$;
-             CREATE TRIGGER fail BEFORE INSERT ON archive FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION fail()"
-        ))?;
+        self.refuse_archive_rows(condition)?;
 
         client.send(stanza.as_bytes()).await?;
         let began = Instant::now();
@@ -55,7 +62,7 @@ impl Setup {
             ensure!(began.elapsed() < TIMEOUT, "no commit has failed");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        self.replace_failure("trigger", "RETURN NEW")
+        self.refuse_archive_rows("false")
     }
 
     /// Unlike `recover`, this locks no table, so it cannot deadlock with the server's next attempt.
@@ -109,6 +116,11 @@ async fn work_is_repeated_or_its_client_is_told() -> Result<()> {
     server.add_accounts(&users, PASSWORD).await?;
 
     let setup = Setup { server, database };
+    setup.refuse_archive_rows("false")?;
+    setup.sql(
+        "CREATE TRIGGER refuse BEFORE INSERT ON archive FOR EACH ROW EXECUTE FUNCTION refuse()",
+    )?;
+
     a_new_password_ends_push(&setup).await?;
     a_removal_cancels_subscriptions(&setup).await?;
     an_unreadable_vcard_is_not_replaced(&setup).await?;
@@ -254,7 +266,6 @@ async fn a_room_stores_notices_and_copies(
     );
     setup.fail_commit(erin, &mention, &is_freds).await?;
     fred.until(contains("urn:xmpp:mmn:0")).await?;
-    setup.recover()?;
 
     join(fred, "fred").await?;
     let private =
@@ -264,8 +275,7 @@ async fn a_room_stores_notices_and_copies(
     // The query waits until the earlier message is handled.
     fred.send(b"<iq type='set' id='all'><query xmlns='urn:xmpp:mam:2'/></iq>")
         .await?;
-    fred.until(contains("only for you")).await?;
-    setup.recover()
+    fred.until(contains("only for you")).await.map(drop)
 }
 
 async fn join(client: &mut Client, nick: &str) -> Result<()> {
