@@ -131,6 +131,7 @@ async fn work_is_repeated_or_its_client_is_told() -> Result<()> {
     a_photo_reaches_pep(&setup, &mut erin).await?;
     a_pending_request_arrives(&setup, &mut erin, &mut fred).await?;
     a_room_stores_notices_and_copies(&setup, &mut erin, &mut fred).await?;
+    a_new_member_is_invited(&setup, &mut fred).await?;
     a_privacy_list_hides_presence(&setup, &mut erin, &mut fred).await
 }
 
@@ -276,6 +277,26 @@ async fn a_room_stores_notices_and_copies(
     fred.send(b"<iq type='set' id='all'><query xmlns='urn:xmpp:mam:2'/></iq>")
         .await?;
     fred.until(contains("only for you")).await.map(drop)
+}
+
+async fn a_new_member_is_invited(setup: &Setup, fred: &mut Client) -> Result<()> {
+    const CLUB: &str = "club@conference.localhost";
+    let before = setup.commit_failures().await?;
+    setup.refuse_archive_rows("true")?;
+    let create = [
+        "room",
+        "create",
+        CLUB,
+        "membersonly=1",
+        "--owner",
+        "fred@localhost",
+    ];
+    setup.server.command(&create.map(str::to_owned), "").await?;
+
+    setup.refuse_archive_rows("false")?;
+    fred.until(|node| node.attr("from") == Some(CLUB)).await?;
+    ensure!(setup.commit_failures().await? > before);
+    Ok(())
 }
 
 async fn join(client: &mut Client, nick: &str) -> Result<()> {

@@ -144,10 +144,7 @@ impl Rooms {
 
         let config: RoomConfig = serde_json::from_slice(&record.settings.config).ok()?;
         let message = invitation(&room.jid, &config, inviter);
-        if let Err(error) = self.0.post.send(&message, &invitee.to_jid()).await {
-            tracing::debug!(room = %room.jid, %invitee, %error, "the invitation for a link was not delivered");
-        }
-        Some(())
+        self.send_invitation(&message, &invitee.to_jid()).await.ok()
     }
 
     /// Applies the two users' rules and the hooks' filters, as if the inviter had sent the invitation herself.

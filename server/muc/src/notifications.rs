@@ -18,6 +18,7 @@ use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{ArchiveFilter, Direction, PageRequest};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::{hints, stanza_id};
 use eider_xmpp::stanza::{Child, Stanza, error_reply};
@@ -137,23 +138,25 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     Ok(())
 }
 
-/// Repeats a delivery whose failure nobody would be told of, while the message is certainly not stored and later may be.
-async fn deliver_retrying(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
-    // The errors for a limit and for an unknown outcome carry more than this.
-    let not_stored =
-        Err(StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait));
-    // A remote domain's full queue can look the same, and must not hold up the room.
-    let is_local = shared
-        .config
-        .borrow()
-        .host(notification.to.domain())
-        .is_some();
-    let may_retry = is_local && notification.by.is_none();
+impl Shared {
+    /// Whether a message that failed with this error is certainly not stored, and later may be.
+    pub(crate) fn should_resend(&self, to: &Jid, error: &StanzaError) -> bool {
+        // The errors for a limit and for an unknown outcome carry more than this.
+        let not_stored =
+            StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
+        // A remote domain's full queue can look the same, and must not hold up the room.
+        *error == not_stored && self.config.borrow().host(to.domain()).is_some()
+    }
+}
 
+/// Repeats a delivery whose failure nobody would be told of.
+async fn deliver_retrying(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
     let began = Instant::now();
     loop {
         let result = deliver(shared, notification).await;
-        if result != not_stored || !may_retry {
+        let is_temporary =
+            matches!(&result, Err(error) if shared.should_resend(&notification.to, error));
+        if !is_temporary || notification.by.is_some() {
             return result;
         }
         if began.elapsed() >= RETRY_PERIOD || shared.closing.is_cancelled() {

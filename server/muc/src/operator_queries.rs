@@ -1,8 +1,9 @@
 //! Reads a room's settings and occupants for administrative operations, and invites the members that they add.
 
-use eider_storage::{AccountId, RoomSettings};
+use eider_base::retry;
+use eider_storage::{AccountId, Error, RoomSettings};
 use eider_xmpp::element::Element;
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
 use eider_xmpp::payload::muc::{Affiliation, Role};
@@ -96,9 +97,23 @@ impl Rooms {
                 .with_attr("id", eider_xep::pep::token())
                 .with_child(Element::new("x", ns::MUC_USER).with_child(invite));
             let (message, to) = (Stanza::from_element(&message), member.to_jid());
-            if let Err(error) = self.0.post.send(&message, &to).await {
-                tracing::debug!(%room, %member, %error, "a new member's invitation was not delivered");
+            if self.send_invitation(&message, &to).await.is_err() {
+                let rooms = Rooms(self.0.clone());
+                retry::in_background("invite a new member", async move {
+                    retry::while_transient(|| rooms.send_invitation(&message, &to)).await
+                });
             }
         })
+    }
+
+    /// Fails only if the attempt should be repeated.
+    pub(crate) async fn send_invitation(&self, message: &Stanza, to: &Jid) -> Result<(), Error> {
+        if let Err(error) = self.0.post.send(message, to).await {
+            if self.0.should_resend(to, &error) {
+                return Err(Error::Unavailable(error.to_string()));
+            }
+            tracing::debug!(%to, %error, "an invitation into a room was not delivered");
+        }
+        Ok(())
     }
 }
