@@ -6,6 +6,7 @@
 //! sets a new password. The *creator* is the user, operator or API token that created the link. `Rights` and `Grants` check that
 //! the creator may still do so, each time the link is used. The *terms* are its groups, room, number of uses and note.
 
+mod newcomer;
 mod rooms;
 pub(crate) mod token;
 
@@ -27,6 +28,7 @@ use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
+use self::newcomer::Newcomer;
 use crate::account::changes::{self, Account, AccountChanges, Change, Mark};
 use crate::account::profile;
 
@@ -443,19 +445,13 @@ impl Invitations {
         fault::reached(Point::InvitationRedeemed);
 
         // Clients ask for the name as soon as they learn of a new contact, and keep the answer.
-        if profile.name.is_some()
-            && let Err(error) = self.store_profile(&jid, profile).await
-        {
-            tracing::warn!(account = %jid, %error, "cannot store an invited account's name");
-        }
+        let newcomer = Newcomer {
+            jid: jid.clone(),
+            chosen_name: profile.name,
+            is_first: creator == Some(Creator::named(FIRST_LINK_CREATOR)),
+        };
+        self.set_up(newcomer).await;
 
-        if creator == Some(Creator::named(FIRST_LINK_CREATOR))
-            && let Err(error) = Mark::FirstLink(&Account::of(&jid))
-                .set(&*self.storage)
-                .await
-        {
-            tracing::warn!(account = %jid, %error, "cannot let the first account invite; use `eider invite`");
-        }
         if !terms.groups.is_empty() {
             // The account has joined the invitation's groups, so all cluster members must read them again.
             self.changes.groups().changed(jid.domain());
@@ -473,11 +469,6 @@ impl Invitations {
             self.changes.presence.finish_invitation(&pending).await;
         }
         Ok(jid)
-    }
-
-    async fn store_profile(&self, account: &BareJid, profile: Profile) -> Result<(), Error> {
-        let id = changes::id(&*self.storage, &Account::of(account)).await?;
-        Ok(self.changes.set_profile(account, id, profile).await?)
     }
 
     /// Whether a reset link is for an account that nobody has logged in to yet.
