@@ -68,6 +68,9 @@ pub fn of_people<'a>(
             }
         }
 
+        addresses.sort_unstable();
+        addresses.dedup();
+
         let mut names = HashMap::new();
         let storage = accounts.storage();
         for stored in storage.profile_names(Some(viewer.id), &addresses).await? {
