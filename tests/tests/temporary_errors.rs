@@ -198,7 +198,16 @@ async fn an_unreadable_vcard_is_not_replaced(setup: &Setup) -> Result<()> {
 async fn an_abuse_report_is_stored(setup: &Setup) -> Result<()> {
     let mut dave = setup.log_in("dave", "phone").await?;
     let block = "<block xmlns='urn:xmpp:blocking'><item jid='carol@localhost'>\
-                 <report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'/></item></block>";
+                 <report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'>\
+                 <stanza-id xmlns='urn:xmpp:sid:0' by='dave@localhost' id='imported'/></report></item></block>";
+    setup.replace_failure("boolean", "RAISE query_canceled")?;
+    setup.sql(
+        "ALTER TABLE imported_id RENAME TO stored_id;
+         CREATE VIEW imported_id AS SELECT * FROM stored_id WHERE fail()",
+    )?;
+    set(&mut dave, block, TRY_AGAIN).await?;
+    setup.sql("DROP FUNCTION fail CASCADE; ALTER TABLE stored_id RENAME TO imported_id")?;
+
     setup.fail_writes("INSERT", "abuse_report")?;
     set(&mut dave, block, TRY_AGAIN).await?;
 

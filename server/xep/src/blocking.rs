@@ -256,10 +256,14 @@ impl Blocking {
 
             let ids = self.rooms.stanza_ids();
             let copies = Box::pin(reported_messages::copies(&*self.storage, ids, &report)).await;
-            let copies = copies.unwrap_or_else(|error| {
-                tracing::warn!(%account, %error, "cannot copy the messages of an abuse report");
-                Vec::new()
-            });
+            let copies = match copies {
+                Ok(copies) => copies,
+                Err(error) if error.is_transient() => return Err(incomplete(&error)),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot copy the messages of an abuse report");
+                    Vec::new()
+                }
+            };
 
             let limit = request.config.limits.abuse_reports;
             let added = async {
