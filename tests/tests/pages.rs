@@ -60,7 +60,7 @@ pub async fn get(server: &Server, path: &str, headers: &str) -> Result<Page> {
     request(server, &format!("GET {path}"), headers, "").await
 }
 
-async fn post(server: &Server, path: &str, form: &str) -> Result<Page> {
+pub async fn post(server: &Server, path: &str, form: &str) -> Result<Page> {
     request(server, &format!("POST {path}"), "", form).await
 }
 

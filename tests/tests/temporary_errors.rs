@@ -9,6 +9,8 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::xml::Node;
 
+use crate::pages::post;
+
 const PASSWORD: &str = "pencil";
 const TRY_AGAIN: &str = "iq error wait resource-constraint";
 const DONE: &str = "iq result";
@@ -125,6 +127,7 @@ async fn work_is_repeated_or_its_client_is_told() -> Result<()> {
     a_removal_cancels_subscriptions(&setup).await?;
     an_unreadable_vcard_is_not_replaced(&setup).await?;
     an_abuse_report_is_stored(&setup).await?;
+    an_invitee_keeps_her_name(&setup).await?;
 
     let mut erin = setup.log_in("erin", "desk").await?;
     let mut fred = setup.log_in("fred", "desk").await?;
@@ -214,6 +217,25 @@ async fn an_abuse_report_is_stored(setup: &Setup) -> Result<()> {
     setup.recover()?;
     set(&mut dave, block, DONE).await?;
     ensure!(setup.sql("SELECT count(*) FROM abuse_report")? == "1");
+    Ok(())
+}
+
+async fn an_invitee_keeps_her_name(setup: &Setup) -> Result<()> {
+    let created = setup.server.json_rows(&["invite"])?;
+    let link = created[0]["link"].as_str().context("no link")?;
+    let path = &link[link.find("/invite/").context("no token")?..];
+    let form = "display_name=Gina&new_password=a-long-password&repeat_password=a-long-password";
+    setup.fail_writes("INSERT", "profile")?;
+    post(&setup.server, path, form)
+        .await?
+        .expect(200, &["gina@localhost"]);
+
+    setup.recover()?;
+    let began = Instant::now();
+    while setup.sql("SELECT count(*) FROM profile WHERE name = 'Gina'")? != "1" {
+        ensure!(began.elapsed() < TIMEOUT, "the name was not stored");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
     Ok(())
 }
 
