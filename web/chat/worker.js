@@ -26,7 +26,7 @@ worker.addEventListener('push', (event) => {
 async function openPage(chat) {
     const { scope } = worker.registration;
     const pages = await worker.clients.matchAll({ includeUncontrolled: true });
-    const page = pages.find(({ url }) => url.split(/[?#]/)[0] === scope);
+    const page = pages.find(({ url }) => [scope, `${scope}classic`].includes(url.split(/[?#]/)[0]));
     if (!page) {
         const route = chat ? `#${new URLSearchParams({ [chat.isRoom ? 'room' : 'chat']: chat.jid })}` : '';
         return worker.clients.openWindow(scope + route);

@@ -1,0 +1,125 @@
+// Logs in and out. A trusted browser remembers the address, and the library's store has the token.
+
+import { createChat, indexedDbStore, memoryStore } from '../../client/index.js';
+import { unsubscribeFromPush } from '../notifications/push.js';
+import { liveValue } from '../state/live.js';
+import { openChat, route } from '../state/route.js';
+import { client, session } from '../state/session.js';
+import { SOCKET_URL } from '../state/settings.js';
+import { attempt } from '../ui/toast.js';
+import { classicLogin, forgetClassicLogin, logOutOfClassic } from './classic.js';
+import { DEVICE } from './device.js';
+
+/** @import { Chat, Options, Status } from '../../client/api.js' */
+
+/** @typedef {{jid: string, password: string, room: string | null}} HandedOverLogin */
+
+const ACCOUNT = 'eiderAccount';
+const UNTRUSTED = 'eiderUntrusted';
+const DATABASE = 'eider-chat';
+
+/** The address whose login the server has ended. */
+export const endedLogin = liveValue('');
+/** It outlives a refused login, so that waiting messages are sent after the next one. */
+const untrustedStore = memoryStore();
+let isLoggingOut = false;
+
+export const wantsTrust = () => !sessionStorage.getItem(UNTRUSTED);
+
+/** The choice has to survive the visit to an identity provider. @param {boolean} isTrusted */
+export function chooseTrust(isTrusted) {
+    if (isTrusted) sessionStorage.removeItem(UNTRUSTED);
+    else sessionStorage.setItem(UNTRUSTED, 'true');
+}
+
+/** @param {Pick<Options, 'address' | 'password' | 'token'>} credentials @param {boolean} isTrusted */
+function connect(credentials, isTrusted) {
+    const store = isTrusted ? indexedDbStore(DATABASE) : untrustedStore;
+    return createChat({ url: SOCKET_URL, device: DEVICE, store, ...credentials });
+}
+
+/** @param {Chat} chat @param {boolean} isTrusted */
+function enter(chat, isTrusted) {
+    if (isTrusted) localStorage.setItem(ACCOUNT, chat.address);
+    else localStorage.removeItem(ACCOUNT);
+    session.set({ chat, isTrusted });
+
+    chat.status.subscribe(({ state, error }) => {
+        const hasEnded = state === 'logged-out' || (state === 'closed' && error);
+        if (!hasEnded || isLoggingOut || session.get()?.chat !== chat) return;
+        // Without an error, the user has logged out in another tab.
+        if (!error) return location.replace(location.pathname);
+        endedLogin.set(chat.address);
+        session.set(undefined);
+    });
+}
+
+/** The browser must stop showing the previous user's notifications and chat. @param {string} address */
+async function leaveOtherAccount(address) {
+    const previous = localStorage.getItem(ACCOUNT);
+    if (!previous || (previous === address && wantsTrust())) return;
+    history.replaceState(null, '', location.pathname);
+    route.set({});
+    await unsubscribeFromPush().catch(console.warn);
+}
+
+export function resumeLogin() {
+    const address = localStorage.getItem(ACCOUNT);
+    if (address) return enter(connect({ address }, true), true);
+
+    const inherited = classicLogin();
+    if (!inherited) return;
+    const chat = connect(inherited, true);
+    enter(chat, true);
+    // The token is in the store before the status first changes.
+    nextStatus(chat).then(forgetClassicLogin);
+}
+
+/** @param {Chat} chat @returns {Promise<Status>} */
+function nextStatus(chat) {
+    return new Promise((resolve) => chat.status.subscribe(resolve));
+}
+
+/** @param {string} address @param {string} password */
+export async function logIn(address, password) {
+    const isTrusted = wantsTrust();
+    const chat = connect({ address, password }, isTrusted);
+    const { state, error } = await nextStatus(chat);
+    if (state !== 'online') {
+        await chat.close();
+        throw error;
+    }
+    await leaveOtherAccount(chat.address);
+    enter(chat, isTrusted);
+}
+
+/** The login from an invitation or an identity provider. @returns {Promise<HandedOverLogin | undefined>} */
+export async function fetchHandedOverLogin() {
+    const response = await fetch('login', { method: 'POST' }).catch(() => undefined);
+    return response?.status === 200 ? response.json() : undefined;
+}
+
+/** @param {HandedOverLogin} login */
+export async function acceptHandedOverLogin({ jid, password, room }) {
+    await session.get()?.chat.close();
+    await leaveOtherAccount(jid);
+    enter(connect({ address: jid, password }, wantsTrust()), wantsTrust());
+    if (room)
+        attempt(
+            client()
+                .groups.join(room)
+                .then(() => openChat(room)),
+        );
+}
+
+export async function logOut() {
+    isLoggingOut = true;
+    localStorage.removeItem(ACCOUNT);
+    await Promise.allSettled([client().logout(), logOutOfClassic(), unsubscribeFromPush(), navigator.clearAppBadge?.()]);
+    // This also removes what the logins of other accounts have left.
+    await new Promise((resolve) => {
+        const request = indexedDB.deleteDatabase(DATABASE);
+        request.onsuccess = request.onerror = resolve;
+    });
+    location.replace(location.pathname);
+}

@@ -1,0 +1,65 @@
+// The user's own profile, and the way out.
+
+import { PushOffer } from '../notifications/push.js';
+import { Person, ProfileCard } from '../people/person.js';
+import { domainOf } from '../state/address.js';
+import { useLive } from '../state/live.js';
+import { loadProfile, profileOf } from '../state/profiles.js';
+import { client } from '../state/session.js';
+import { ExplainedError } from '../texts/errors.js';
+import { fill, texts } from '../texts/texts.js';
+import { ActionRow } from '../ui/basics.js';
+import { confirmAction, showDialog } from '../ui/dialog.js';
+import { attempt } from '../ui/toast.js';
+import { html } from '../vendor/preact.js';
+import { logOut } from './login.js';
+
+/** @import { Profile } from '../../client/api.js' */
+
+export const showOwnProfile = () =>
+    showDialog(texts.profile, () => html`<${OwnProfile} />`, 'tall');
+
+export const accountUrl = () => `../account?${new URLSearchParams({ host: domainOf(client().address) })}`;
+
+export function confirmLogout() {
+    const count = client().unsent.get().length;
+    confirmAction(texts.logOut, count > 0 ? fill(texts.logOutUnsent, { count }) : texts.logOutHint, logOut);
+}
+
+/** @param {Profile} changes */
+async function save(changes) {
+    const { address, people } = client();
+    await people.setProfile(changes);
+    await loadProfile(address);
+    if (changes.name && profileOf(address).get().name !== changes.name) throw new ExplainedError(texts.nameKept);
+}
+
+function OwnProfile() {
+    const { address, people } = client();
+    const blocked = useLive(people.blocked);
+    return html`
+        <${ProfileCard} address=${address} onName=${save} onPicture=${save} />
+        <div class="section">
+            <${PushOffer} />
+            <${ActionRow} icon="KeyRound" label=${texts.account} href=${accountUrl()} target="_blank" />
+            <${ActionRow} icon="Languages" label=${texts.classic} href="classic" />
+            <${ActionRow} icon="LogOut" label=${texts.logOut} isDanger onClick=${confirmLogout} />
+        </div>
+        ${blocked.length > 0 && html`
+            <div class="section">
+                <h3>${texts.blockedPeople}</h3>
+                ${blocked.map((person) => html`
+                    <div key=${person} class="row">
+                        <${Person} address=${person} />
+                        <button class="button" onClick=${() => attempt(people.unblock(person))}>${texts.unblock}</button>
+                    </div>
+                `)}
+            </div>
+        `}
+        <small class="licences">
+            ${texts.licences}
+            <a href="vendor/LICENSES" target="_blank">Preact, Lucide</a>
+            <a href="client/vendor/LICENSES" target="_blank">xmpp.js</a>
+        </small>
+    `;
+}

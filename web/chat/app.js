@@ -1,0 +1,71 @@
+// Chooses between the login and the messenger, and lays out the messenger's two panes.
+
+import { LoginPage } from './account/login-page.js';
+import { ChatPane } from './conversation/pane.js';
+import { FirstSteps } from './list/new-chat.js';
+import { Sidebar } from './list/sidebar.js';
+import { useNotifications, useUnreadBadge } from './notifications/page.js';
+import { subscribeToPush } from './notifications/push.js';
+import { loadInvitationRight } from './people/invitation.js';
+import { useEvent, useLive } from './state/live.js';
+import { refreshProfile } from './state/profiles.js';
+import { route } from './state/route.js';
+import { client, session, summaryOf, useWhenOnline } from './state/session.js';
+import { texts } from './texts/texts.js';
+import { classes, Placeholder } from './ui/basics.js';
+import { Overlays } from './ui/overlays.js';
+import { html, useErrorBoundary, useLayoutEffect } from './vendor/preact.js';
+
+export function App() {
+    const current = useLive(session);
+    const [crash] = useErrorBoundary(reportError);
+    if (crash) {
+        return html`
+            <main class="login">
+                <${Placeholder} icon="CircleAlert" text=${texts.failed}>
+                    <button class="button primary" onClick=${() => location.reload()}>${texts.retry}</button>
+                <//>
+            </main>
+        `;
+    }
+    return html`
+        <${current ? Messenger : LoginPage} key=${current} />
+        <${Overlays} />
+    `;
+}
+
+function Messenger() {
+    const { address, around } = useLive(route);
+    const conversations = useLive(client().conversations);
+    useLayoutEffect(() => client().people.onProfile(refreshProfile), []);
+    useNotifications();
+    useUnreadBadge();
+    useWhenOnline(loadInvitationRight);
+    useWhenOnline(subscribeToPush);
+    useEvent(window, 'online', client().reconnect);
+    useEvent(document, 'visibilitychange', () => document.hidden || client().reconnect());
+    useEvent(window, 'beforeunload', (event) => {
+        if (!session.get()?.isTrusted && client().unsent.get().length > 0) event.preventDefault();
+    });
+
+    const summary = conversations && address && summaryOf(address);
+    return html`
+        <main class=${classes('messenger', { 'has-chat': summary })}>
+            <h1 class="unseen">${texts.title}</h1>
+            <${Sidebar} />
+            ${summary ? html`<${ChatPane} key=${address} summary=${summary} around=${around} />` : html`<${Welcome} />`}
+        </main>
+    `;
+}
+
+function Welcome() {
+    return html`
+        <div class="welcome">
+            <img src="icon.svg" alt="" width="88" height="88" />
+            <h2>${texts.welcome}</h2>
+            <p>${texts.welcomeHint}</p>
+            <${FirstSteps} />
+            <small>${texts.privacy}</small>
+        </div>
+    `;
+}

@@ -1,0 +1,67 @@
+// The growing text field, with emoji and mentions.
+
+import { useRedraw } from '../state/live.js';
+import { texts } from '../texts/texts.js';
+import { IconButton } from '../ui/basics.js';
+import { pickEmoji } from '../ui/emoji.js';
+import { isComposing } from '../ui/input.js';
+import { html } from '../vendor/preact.js';
+import { useMentions } from './mentions.js';
+
+/**
+ * @param {object} props
+ * @param {string} props.address
+ * @param {string} props.text
+ * @param {string} props.placeholder
+ * @param {{current: HTMLTextAreaElement | null}} props.field
+ * @param {Record<string, (() => unknown) | false>} props.keys What each key does instead of its default.
+ * @param {(text: string) => void} props.onChange
+ */
+export function TextField({ address, text, placeholder, field, keys, onChange }) {
+    const mentions = useMentions(address, text.slice(0, field.current?.selectionStart), insert);
+    const redraw = useRedraw();
+
+    /** @param {string} addition */
+    function insert(addition, replacedLength = 0) {
+        const input = field.current;
+        if (!input) return;
+        input.setRangeText(addition, input.selectionStart - replacedLength, input.selectionEnd, 'end');
+        input.focus();
+        onChange(input.value);
+    }
+
+    /** @param {KeyboardEvent} event */
+    function press(event) {
+        /** @type {typeof keys} */
+        const actions = mentions?.keys ?? keys;
+        const action = actions[event.key];
+        if (!action || event.shiftKey || isComposing(event)) return;
+        event.preventDefault();
+        action();
+    }
+
+    return html`
+        ${mentions?.list}
+        <${IconButton}
+            icon="Smile"
+            label=${texts.emoji}
+            onClick=${(/** @type {MouseEvent} */ event) => pickEmoji(event, insert)}
+        />
+        <div class="growing" data-text=${text}>
+            <textarea
+                ref=${field}
+                rows="1"
+                dir="auto"
+                autocomplete="off"
+                aria-label=${texts.message}
+                placeholder=${placeholder}
+                value=${text}
+                onInput=${() => onChange(field.current?.value ?? '')}
+                onKeyDown=${press}
+                onKeyUp=${mentions && redraw}
+                onClick=${redraw}
+                ...${mentions?.attributes}
+            ></textarea>
+        </div>
+    `;
+}

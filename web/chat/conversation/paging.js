@@ -1,0 +1,52 @@
+// Draws and loads more of the history as the user scrolls.
+
+import { useRedraw } from '../state/live.js';
+import { useWhenOnline } from '../state/session.js';
+import { useLayoutEffect, useState } from '../vendor/preact.js';
+
+/** @import { Timeline } from '../../client/api.js' */
+/** @import { Scroller } from './scroller.js' */
+
+/** @param {Timeline} timeline @param {Scroller} scroller */
+export function usePaging(timeline, scroller) {
+    const state = timeline.get();
+    const { start, end } = scroller.beforeDrawing(state);
+    const { isAtEnd } = scroller;
+    const [progress, setProgress] = useState(/** @type {'idle' | 'loading' | 'failed'} */ ('idle'));
+    const redraw = useRedraw();
+    const retry = async () => setProgress('idle');
+
+    /** @param {() => Promise<void>} loadPage */
+    function load(loadPage) {
+        if (progress !== 'idle') return;
+        setProgress('loading');
+        loadPage().then(retry, () => setProgress('failed'));
+    }
+
+    function loadAtEdges() {
+        const near = scroller.nearEdges();
+        if (near.top && start === 0 && state.hasOlder) load(timeline.loadOlder);
+        else if (near.bottom && end === state.messages.length && state.hasNewer) load(timeline.loadNewer);
+        if (scroller.isAtEnd !== isAtEnd) redraw();
+    }
+
+    function onScroll() {
+        scroller.measure();
+        const near = scroller.nearEdges();
+        if ((near.top && start > 0) || (near.bottom && end < state.messages.length)) redraw();
+        else loadAtEdges();
+    }
+
+    useWhenOnline(retry);
+    useLayoutEffect(() => {
+        scroller.restore();
+        loadAtEdges();
+    });
+    useLayoutEffect(() => {
+        const view = scroller.element.current;
+        const observer = new ResizeObserver(() => scroller.restore());
+        if (view) [view, ...view.children].forEach((element) => observer.observe(element));
+        return () => observer.disconnect();
+    }, []);
+    return { start, end, onScroll, retry, hasFailed: progress === 'failed' };
+}

@@ -1,0 +1,76 @@
+// The open chat: its header, history and composer.
+
+import { Composer } from '../composer/composer.js';
+import { useLive, useRedraw } from '../state/live.js';
+import { loadMembers, membersOf } from '../state/members.js';
+import { useName } from '../state/profiles.js';
+import { openChat } from '../state/route.js';
+import { client } from '../state/session.js';
+import { texts } from '../texts/texts.js';
+import { ConnectionNotice } from '../ui/connection.js';
+import { attempt } from '../ui/toast.js';
+import { html, useEffect, useMemo, useState } from '../vendor/preact.js';
+import { ChatHeader } from './header.js';
+import { MessageHistory } from './history.js';
+import { Announcer } from './reading.js';
+import { Scroller } from './scroller.js';
+import { useTimeline } from './timelines.js';
+
+/** @import { ConversationSummary, Message } from '../../client/api.js' */
+/** @import { Intent } from '../messages/actions.js' */
+
+/** Loads the members again when somebody writes who is not among them. @param {ConversationSummary} summary */
+function useMembers({ address, isGroup, left, latest }) {
+    const members = useLive(membersOf(address));
+    const { state } = useLive(client().status);
+    const isKnown = members.length === 0 || members.some(({ nickname }) => nickname === latest?.nickname);
+    useEffect(() => {
+        if (isGroup && !left && state === 'online') loadMembers(address).catch(console.warn);
+    }, [isGroup, left, state, isKnown ? undefined : latest?.nickname]);
+}
+
+/** @param {{summary: ConversationSummary, around?: Message}} props */
+export function ChatPane({ summary, around }) {
+    const { address, left } = summary;
+    const timeline = useTimeline(address, around);
+    const scroller = useMemo(() => new Scroller(), [timeline]);
+    const [intent, setIntent] = useState(/** @type {Intent | undefined} */ (undefined));
+    const isBlocked = useLive(client().people.blocked).includes(address);
+    const redraw = useRedraw();
+    useMembers(summary);
+
+    function showNewest() {
+        if (timeline.get().hasNewer) return openChat(address);
+        scroller.measure();
+        scroller.isAtEnd = true;
+        redraw();
+    }
+
+    const shared = { summary, timeline, onIntent: setIntent, onShowNewest: showNewest };
+    return html`
+        <section class="chat" aria-label=${useName(address, summary.name)}>
+            <${ChatHeader} summary=${summary} />
+            <${ConnectionNotice} />
+            <${MessageHistory} key=${timeline} scroller=${scroller} around=${around} ...${shared} />
+            ${
+                left || isBlocked
+                    ? html`<${ReadOnly} address=${address} isBlocked=${isBlocked} />`
+                    : html`<${Composer} intent=${intent} ...${shared} />`
+            }
+            <${Announcer} address=${address} />
+        </section>
+    `;
+}
+
+/** @param {{address: string, isBlocked: boolean}} props */
+function ReadOnly({ address, isBlocked }) {
+    return html`
+        <div class="read-only">
+            <p>${isBlocked ? texts.youBlocked : texts.notMember}</p>
+            ${
+                isBlocked &&
+                html`<button class="button" onClick=${() => attempt(client().people.unblock(address))}>${texts.unblock}</button>`
+            }
+        </div>
+    `;
+}

@@ -1,0 +1,83 @@
+// Decides which messages are in the document, and holds the one that the user is reading in place.
+// Browsers have their own scroll anchoring, but it does not apply at the very top, and not in every Safari.
+
+/** @import { TimelineState } from '../../client/api.js' */
+
+const WINDOW_MESSAGES = 140;
+const MESSAGES_ABOVE = 55;
+/** More messages are drawn or loaded when an edge is this near. */
+const EDGE_PIXELS = 700;
+const END_PIXELS = 24;
+
+/** A row's bottom stays in place when older history takes away its author's name. @param {HTMLElement} row */
+const bottomOf = (row) => row.offsetTop + row.offsetHeight;
+
+export class Scroller {
+    /** @type {{current: HTMLElement | null}} */
+    element = { current: null };
+    /** Whether the view follows new messages. */
+    isAtEnd = true;
+    #hasNewest = true;
+    #scrollTop = 0;
+    /** @type {{row: HTMLElement, bottom: number} | undefined} */
+    #anchor;
+    /** @type {{key: string, isHighlighted: boolean} | undefined} */
+    #target;
+
+    /** Takes effect when the history is next drawn. @param {string} key @param {boolean} isHighlighted */
+    goTo(key, isHighlighted) {
+        this.#target = { key, isHighlighted };
+    }
+
+    /** Returns the range of messages to draw. @param {TimelineState} state */
+    beforeDrawing({ messages, hasNewer }) {
+        this.measure();
+        const key = this.#target?.key ?? (this.isAtEnd ? undefined : this.#anchor?.row.dataset.key);
+        const index = key ? messages.findIndex((message) => message.key === key) : -1;
+        const lastStart = messages.length - WINDOW_MESSAGES;
+        const start = Math.max(0, index < 0 ? lastStart : Math.min(index - MESSAGES_ABOVE, lastStart));
+        const end = Math.min(messages.length, start + WINDOW_MESSAGES);
+        this.#hasNewest = end === messages.length && !hasNewer;
+        return { start, end };
+    }
+
+    /** Notes where the user has scrolled to. */
+    measure() {
+        if (!this.element.current) return;
+        const { scrollTop, scrollHeight, clientHeight } = this.element.current;
+        if (scrollHeight - scrollTop - clientHeight < END_PIXELS) this.isAtEnd ||= this.#hasNewest;
+        else if (scrollTop < this.#scrollTop) this.isAtEnd = false;
+
+        const row = this.#rows().find((one) => bottomOf(one) > scrollTop);
+        this.#anchor = row && { row, bottom: bottomOf(row) };
+        this.#scrollTop = scrollTop;
+    }
+
+    /** Undoes the movement that a change of the content or of the size has caused. */
+    restore() {
+        const view = this.element.current;
+        if (!view) return;
+        const target = this.#target && this.#rows().find((row) => row.dataset.key === this.#target?.key);
+        if (target) {
+            this.isAtEnd = false;
+            view.scrollTop = target.offsetTop - view.clientHeight / 3;
+            if (this.#target?.isHighlighted) target.animate({ background: ['var(--highlight)', 'transparent'] }, 3000);
+        } else if (this.isAtEnd) {
+            view.scrollTop = view.scrollHeight;
+        } else if (this.#anchor?.row.isConnected) {
+            const shift = bottomOf(this.#anchor.row) - this.#anchor.bottom;
+            if (shift !== 0) view.scrollTop = this.#scrollTop + shift;
+        }
+        this.#target = undefined;
+        this.measure();
+    }
+
+    nearEdges() {
+        const { scrollTop = 0, scrollHeight = 0, clientHeight = 0 } = this.element.current ?? {};
+        return { top: scrollTop < EDGE_PIXELS, bottom: scrollHeight - scrollTop - clientHeight < EDGE_PIXELS };
+    }
+
+    #rows() {
+        return [...(this.element.current?.querySelectorAll('article') ?? [])];
+    }
+}

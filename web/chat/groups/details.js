@@ -1,0 +1,121 @@
+// The details of a group: its name, picture and members, and what moderators can do with them.
+
+import { mayInvite, showInvitation } from '../people/invitation.js';
+import { Person, ProfileCard } from '../people/person.js';
+import { isLocal } from '../state/address.js';
+import { useLive, useLoaded } from '../state/live.js';
+import { isModerator, isSelf, loadMembers, memberName, membersOf, ownMember } from '../state/members.js';
+import { loadProfile } from '../state/profiles.js';
+import { openChat } from '../state/route.js';
+import { client, summaryOf } from '../state/session.js';
+import { explain } from '../texts/errors.js';
+import { fill, texts } from '../texts/texts.js';
+import { ActionRow, Icon, Spinner } from '../ui/basics.js';
+import { confirmAction, showDialog } from '../ui/dialog.js';
+import { MenuButton, showMenu } from '../ui/menu.js';
+import { copyText } from '../ui/toast.js';
+import { html } from '../vendor/preact.js';
+import { confirmLeave, showAddMembers } from './forms.js';
+
+/** @import { Member, Profile, Role } from '../../client/api.js' */
+/** @import { MenuItem } from '../ui/menu.js' */
+
+/** @param {string} group */
+export const showGroupInfo = (group) =>
+    showDialog(texts.groupInfo, () => html`<${Details} group=${group} />`, 'drawer');
+
+/** @param {string} group @param {Member} member @returns {MenuItem[]} */
+function memberActions(group, member) {
+    const { groups } = client();
+    const { address = '', nickname = '', isPresent, isMuted } = member;
+    const isOwner = ownMember(group)?.role === 'owner';
+    const mayModerate = isModerator(ownMember(group)) && !isModerator(member);
+    const refresh = () => loadMembers(group);
+    const setRole = (/** @type {Role} */ role) => groups.setRole(group, address, role).then(refresh);
+    // Without a ban, anybody can enter a public group again.
+    const remove = () => setRole(summaryOf(group).isPublic ? 'banned' : 'none');
+    return [
+        { icon: 'MessageCircle', label: texts.sendMessage, run: () => openChat(address || `${group}/${nickname}`) },
+        isOwner && {
+            icon: 'Shield',
+            label: isModerator(member) ? texts.dismissAdmin : texts.makeAdmin,
+            run: () => setRole(isModerator(member) ? 'member' : 'admin'),
+        },
+        mayModerate &&
+            isPresent && {
+                icon: isMuted ? 'Mic' : 'MicOff',
+                label: isMuted ? texts.allowWriting : texts.muteMember,
+                run: () => groups.setVoice(group, nickname, isMuted).then(refresh),
+            },
+        (isOwner || mayModerate) && {
+            icon: 'UserMinus',
+            label: texts.removeMember,
+            isDanger: true,
+            run: () => confirmAction(texts.removeMember, fill(texts.removeMemberHint, { name: memberName(member) }), remove),
+        },
+    ];
+}
+
+/** @param {{group: string, member: Member}} props */
+function MemberRow({ group, member }) {
+    const name = memberName(member);
+    const label = fill(texts.optionsFor, { name });
+    const openMenu = (/** @type {MouseEvent} */ event) => showMenu(event, label, memberActions(group, member));
+    return html`
+        <li class="row">
+            <${Person} address=${member.address} name=${name} detail=${isSelf(member) ? texts.you : member.address} />
+            ${member.isMuted && html`<${Icon} name="MicOff" label=${texts.muted} />`}
+            ${isModerator(member) && html`<span class="chip">${member.role === 'owner' ? texts.owner : texts.admin}</span>`}
+            ${!isSelf(member) && html`<${MenuButton} label=${label} onClick=${openMenu} />`}
+        </li>
+    `;
+}
+
+/** @param {{group: string}} props */
+function Members({ group }) {
+    const members = useLive(membersOf(group));
+    const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
+    const offersLink = useLive(mayInvite) && isLocal(group);
+    return html`
+        <div class="section">
+            <h3>${texts.members}${members.length > 0 && ` (${members.length})`}</h3>
+            <${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />
+            ${offersLink && html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`}
+            ${error && html`<p class="problem" role="alert">${explain(error)}</p>`}
+            ${
+                isLoading &&
+                members.length === 0 &&
+                html`<${Spinner} />`
+            }
+            <ul aria-label=${texts.members}>
+                ${members.map(
+                    (member) => html`<${MemberRow} key=${member.address ?? member.nickname} group=${group} member=${member} />`,
+                )}
+            </ul>
+        </div>
+    `;
+}
+
+/** @param {{group: string}} props */
+function Details({ group }) {
+    useLive(client().conversations);
+    const summary = summaryOf(group);
+    const isOwner = useLive(membersOf(group)).find(isSelf)?.role === 'owner';
+
+    /** @param {Profile} changes */
+    async function save(changes) {
+        await client().groups.setProfile(group, changes);
+        await loadProfile(group);
+    }
+
+    return html`
+        <${ProfileCard} address=${group} name=${summary.name} isGroup onName=${isOwner && save} onPicture=${isOwner && save} />
+        ${!summary.left && html`
+            <${Members} group=${group} />
+            <div class="section">
+                <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
+                <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
+            </div>
+        `}
+    `;
+}

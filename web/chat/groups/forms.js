@@ -1,0 +1,112 @@
+// Creates, joins and leaves groups, and adds people to them.
+
+import { PeoplePicker } from '../people/finder.js';
+import { typedAddress } from '../state/address.js';
+import { useLive } from '../state/live.js';
+import { loadMembers, membersOf } from '../state/members.js';
+import { nameOf } from '../state/profiles.js';
+import { closeChat, openChat, route } from '../state/route.js';
+import { client } from '../state/session.js';
+import { codeOf } from '../texts/errors.js';
+import { fill, texts } from '../texts/texts.js';
+import { confirmAction, showDialog } from '../ui/dialog.js';
+import { Field, Form, NameField } from '../ui/form.js';
+import { showToast } from '../ui/toast.js';
+import { html, useState } from '../vendor/preact.js';
+
+/** @import { ConversationSummary } from '../../client/api.js' */
+/** @import { Found } from '../people/finder.js' */
+/** @import { Explanations } from '../texts/errors.js' */
+
+/** @type {Explanations} */
+const JOIN_ERRORS = {
+    invalid: 'noSuchGroup',
+    'item-not-found': 'noSuchGroup',
+    conflict: 'nameTaken',
+    'not-authorized': 'needsPassword',
+};
+
+export const showNewGroup = () =>
+    showDialog(texts.newGroup, () => html`<${NewGroup} />`, 'tall');
+
+export const showJoinGroup = () =>
+    showDialog(texts.joinGroup, () => html`<${JoinGroup} />`);
+
+/** @param {string} group */
+export function showAddMembers(group) {
+    showDialog(texts.addMembers, (close) => html`<${AddMembers} group=${group} close=${close} />`, 'tall');
+}
+
+/** @param {ConversationSummary} summary */
+export function confirmLeave({ address, name }) {
+    confirmAction(texts.leaveGroup, fill(texts.leaveHint, { name: nameOf(address, name) }), async () => {
+        await client().groups.leave(address);
+        if (route.get().address === address) closeChat();
+    });
+}
+
+function NewGroup() {
+    const [selected, select] = useState(/** @type {Found[]} */ ([]));
+
+    /** @param {Record<string, string>} values */
+    async function create({ name }) {
+        const members = selected.map(({ address }) => address);
+        openChat(await client().groups.create({ name: name.trim(), members }));
+    }
+
+    return html`
+        <${Form} action=${texts.createGroup} onSubmit=${create}>
+            <${NameField} label=${texts.groupName} />
+            <${PeoplePicker} selected=${selected} onChange=${select} />
+        <//>
+    `;
+}
+
+function JoinGroup() {
+    const [needsPassword, setNeedsPassword] = useState(false);
+
+    /** @param {Record<string, string>} values */
+    async function join({ address, nickname, password }) {
+        try {
+            await client().groups.join(typedAddress(address), { nickname: nickname.trim(), password });
+        } catch (error) {
+            if (codeOf(error) === 'not-authorized') setNeedsPassword(true);
+            throw error;
+        }
+        openChat(typedAddress(address));
+    }
+
+    return html`
+        <${Form} action=${texts.join} errors=${JOIN_ERRORS} onSubmit=${join}>
+            <${Field}
+                label=${texts.groupAddress}
+                name="address"
+                inputmode="email"
+                autocapitalize="none"
+                autocomplete="off"
+                autofocus
+            />
+            <${NameField} label=${texts.nameInGroup} name="nickname" defaultValue=${nameOf(client().address)} />
+            ${needsPassword && html`<${Field} label=${texts.password} name="password" type="password" autocomplete="off" />`}
+        <//>
+    `;
+}
+
+/** @param {{group: string, close(): void}} props */
+function AddMembers({ group, close }) {
+    const [selected, select] = useState(/** @type {Found[]} */ ([]));
+    const members = useLive(membersOf(group)).map(({ address }) => address);
+
+    async function add() {
+        await Promise.all(selected.map(({ address }) => client().groups.invite(group, address)));
+        await loadMembers(group);
+        close();
+        if (selected.length > 0) showToast(texts.invited);
+    }
+
+    return html`
+        <${Form} action=${texts.add} onSubmit=${add}>
+            <${PeoplePicker} selected=${selected} onChange=${select} excluded=${members} />
+        <//>
+    `;
+}

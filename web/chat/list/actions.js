@@ -1,0 +1,60 @@
+// What the user can do with a whole chat, from the list and from the chat's header.
+
+import { confirmLeave } from '../groups/forms.js';
+import { nameOf } from '../state/profiles.js';
+import { closeChat, route } from '../state/route.js';
+import { client } from '../state/session.js';
+import { fill, texts } from '../texts/texts.js';
+import { confirmAction } from '../ui/dialog.js';
+
+/** @import { ConversationSummary } from '../../client/api.js' */
+/** @import { MenuItem } from '../ui/menu.js' */
+
+/** @param {ConversationSummary} summary @returns {MenuItem[]} */
+export function chatActions(summary) {
+    const { address, name, pinned, muted, archived, markedUnread, unread, latest, isGroup, left } = summary;
+    const conversation = client().conversation(address);
+    const closeIfOpen = () => route.get().address === address && closeChat();
+
+    async function markRead() {
+        if (latest) conversation.markRead(latest);
+        if (markedUnread) await conversation.setFlags({ markedUnread: false });
+    }
+
+    function markUnread() {
+        closeIfOpen();
+        return conversation.setFlags({ markedUnread: true });
+    }
+
+    function confirmDelete() {
+        const consequence = fill(texts.deleteChatHint, { name: nameOf(address, name) });
+        confirmAction(texts.deleteChat, consequence, () => conversation.delete().then(closeIfOpen));
+    }
+
+    /** @type {MenuItem} */
+    const readState =
+        unread > 0 || markedUnread
+            ? { icon: 'CheckCheck', label: texts.markRead, run: markRead }
+            : { icon: 'MessageSquareDot', label: texts.markUnread, run: markUnread };
+    const hasHistory = Boolean(latest);
+    return [
+        (hasHistory || isGroup) && {
+            icon: pinned ? 'PinOff' : 'Pin',
+            label: pinned ? texts.unpin : texts.pin,
+            run: () => conversation.setFlags({ pinned: !pinned }),
+        },
+        {
+            icon: muted ? 'Bell' : 'BellOff',
+            label: muted ? texts.unmute : texts.mute,
+            run: () => conversation.setFlags({ muted: !muted }),
+        },
+        hasHistory && {
+            icon: archived ? 'ArchiveRestore' : 'Archive',
+            label: archived ? texts.unarchive : texts.archive,
+            run: () => conversation.setFlags({ archived: !archived }).then(() => archived || closeIfOpen()),
+        },
+        hasHistory && readState,
+        isGroup && !left && { icon: 'LogOut', label: texts.leaveGroup, isDanger: true, run: () => confirmLeave(summary) },
+        (hasHistory || left) && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
+    ];
+}

@@ -1,0 +1,94 @@
+// The rows of the list of chats.
+
+import { DeliveryState, Preview, typingText } from '../messages/preview.js';
+import { useLive } from '../state/live.js';
+import { authorOf } from '../state/members.js';
+import { useName } from '../state/profiles.js';
+import { openChat, route } from '../state/route.js';
+import { client } from '../state/session.js';
+import { fill, texts } from '../texts/texts.js';
+import { listTime, startOfDay } from '../texts/time.js';
+import { Avatar } from '../ui/avatar.js';
+import { classes, Icon } from '../ui/basics.js';
+import { contextGestures } from '../ui/input.js';
+import { MenuButton, showMenu } from '../ui/menu.js';
+import { html, useMemo } from '../vendor/preact.js';
+import { chatActions } from './actions.js';
+
+/** @import { ConversationSummary } from '../../client/api.js' */
+
+/** @param {{chats: readonly ConversationSummary[], label?: string, onOpen?(): void}} props */
+export function ChatList({ chats, label = texts.chats, onOpen }) {
+    const { address } = useLive(route);
+    return html`
+        <ul aria-label=${label} onClick=${onOpen}>
+            ${chats.map(
+                (summary) => html`<${ChatRow} key=${summary.address} summary=${summary} isOpen=${summary.address === address} />`,
+            )}
+        </ul>
+    `;
+}
+
+/** @param {{summary: ConversationSummary, isOpen: boolean}} props */
+function ChatRow({ summary, isOpen }) {
+    const { address, isGroup, latest, muted, pinned, unread, markedUnread } = summary;
+    const name = useName(address, summary.name);
+    const label = fill(texts.optionsFor, { name });
+    const openMenu = (/** @type {MouseEvent} */ event) => showMenu(event, label, chatActions(summary));
+
+    const draw = () => html`
+        <li class=${classes('chat-row', { unread: unread || markedUnread, muted })}>
+            <button class="row" aria-current=${isOpen} onClick=${() => openChat(address)} ...${contextGestures(openMenu)}>
+                <${Avatar} address=${address} name=${name} isGroup=${isGroup} />
+                <span class="row-text">
+                    <span class="line">
+                        <bdi class="name">${name}</bdi>
+                        ${latest && html`<time>${listTime(latest.time)}</time>`}
+                    </span>
+                    <span class="line">
+                        <span class="detail"><${Latest} summary=${summary} isOpen=${isOpen} /></span>
+                        ${muted && html`<${Icon} name="BellOff" label=${texts.muted} />`}
+                        ${pinned && html`<${Icon} name="Pin" label=${texts.pinned} />`}
+                        ${(unread > 0 || markedUnread) && html`<${UnreadBadge} count=${markedUnread ? 0 : unread} />`}
+                    </span>
+                </span>
+            </button>
+            <${MenuButton} icon="ChevronDown" label=${label} onClick=${openMenu} />
+        </li>
+    `;
+    return useMemo(draw, [summary, isOpen, name, startOfDay(Date.now())]);
+}
+
+/** Without a count, it is a dot. @param {{count: number}} props */
+export function UnreadBadge({ count }) {
+    const shown = count > 99 ? '99+' : count || '';
+    return html`<span class="badge" role="img" aria-label=${fill(texts.unreadCount, { count: shown }).trim()}>${shown}</span>`;
+}
+
+/** @param {{summary: ConversationSummary, isOpen: boolean}} props */
+function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
+    const conversation = client().conversation(address);
+    const typing = useLive(conversation.typing);
+    const draft = useLive(conversation.draft);
+    if (left) return texts.notMember;
+    if (typing.length > 0)
+        return html`<em>${typingText(typing, isGroup)}</em>`;
+    if (draft && !isOpen)
+        return html`
+            <em>${texts.draft}</em>
+            ${` ${draft}`}
+        `;
+    if (!latest) return texts.noMessages;
+    return html`
+        ${
+            latest.isOwn &&
+            latest.state !== 'sent' &&
+            html`<${DeliveryState} state=${latest.state} />`
+        }
+        ${(isGroup || latest.isOwn) && html`
+            <bdi>${authorOf(latest).name}</bdi>
+            ${': '}
+        `}
+        <${Preview} message=${latest} />
+    `;
+}

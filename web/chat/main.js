@@ -1,0 +1,22 @@
+// Starts the page. The connection, the settings and the language load at the same time.
+
+import { acceptHandedOverLogin, fetchHandedOverLogin, resumeLogin } from './account/login.js';
+import { App } from './app.js';
+import { startRouting } from './state/route.js';
+import { loadSettings } from './state/settings.js';
+import { loadLanguage } from './texts/texts.js';
+import { fitAboveKeyboard } from './ui/input.js';
+import { html, render } from './vendor/preact.js';
+
+const handedOver = fetchHandedOverLogin();
+startRouting();
+fitAboveKeyboard();
+resumeLogin();
+
+const [login] = await Promise.all([handedOver, loadSettings(), loadLanguage()]);
+if (login) await acceptHandedOverLogin(login);
+document.body.replaceChildren();
+render(
+    html`<${App} />`,
+    document.body,
+);

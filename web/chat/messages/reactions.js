@@ -1,0 +1,92 @@
+// Reactions: the choice in a message's menu, and the counts below its bubble.
+
+import { nameOf } from '../state/profiles.js';
+import { client } from '../state/session.js';
+import { texts } from '../texts/texts.js';
+import { IconButton } from '../ui/basics.js';
+import { showDialog } from '../ui/dialog.js';
+import { pickEmoji } from '../ui/emoji.js';
+import { attempt } from '../ui/toast.js';
+import { html } from '../vendor/preact.js';
+
+/** @import { Message } from '../../client/api.js' */
+
+const QUICK_EMOJIS = ['👍', '❤️', '😂', '😮', '😢', '🙏'];
+
+/** @param {Message} message */
+const ownEmojis = ({ reactions }) => reactions.filter(({ isOwn }) => isOwn).map(({ emoji }) => emoji);
+
+/** @param {Message} message @param {string} emoji */
+function toggle(message, emoji) {
+    const own = ownEmojis(message);
+    const emojis = own.includes(emoji) ? own.filter((other) => other !== emoji) : [...own, emoji];
+    attempt(client().conversation(message.conversation).setReactions(message, emojis));
+}
+
+/** @param {{message: Message, close(): void}} props */
+export function QuickReactions({ message, close }) {
+    const own = ownEmojis(message);
+    const react = (/** @type {string} */ emoji) => toggle(message, emoji);
+
+    /** @param {MouseEvent} event */
+    function showMore(event) {
+        pickEmoji(event, react);
+        close();
+    }
+
+    return html`
+        <div class="quick-reactions" role="group" aria-label=${texts.react} onClick=${close}>
+            ${QUICK_EMOJIS.map((emoji) => html`
+                <button role="menuitemcheckbox" aria-checked=${own.includes(emoji)} onClick=${() => react(emoji)}>
+                    ${emoji}
+                </button>
+            `)}
+            <${IconButton} role="menuitem" icon="Plus" label=${texts.moreEmoji} onClick=${showMore} />
+        </div>
+    `;
+}
+
+/** @param {{message: Message, isGroup: boolean}} props */
+export function Reactions({ message, isGroup }) {
+    if (message.reactions.length === 0) return null;
+    return html`
+        <div class="reactions">
+            ${message.reactions.map(({ emoji, senders, isOwn }) => html`
+                <button
+                    key=${emoji}
+                    aria-pressed=${isOwn}
+                    title=${namesOf(senders, isGroup)}
+                    onClick=${() => toggle(message, emoji)}
+                >
+                    ${emoji}
+                    <small>${senders.length}</small>
+                </button>
+            `)}
+        </div>
+    `;
+}
+
+/** @param {readonly string[]} senders @param {boolean} isGroup */
+function namesOf(senders, isGroup) {
+    return senders.map((sender) => (isGroup ? sender : nameOf(sender))).join(', ');
+}
+
+/** @param {Message} message @param {boolean} isGroup */
+export function showReactions({ reactions }, isGroup) {
+    const rows = reactions.map(
+        ({ emoji, senders }) => html`
+            <li class="row">
+                ${emoji}
+                <bdi>${namesOf(senders, isGroup)}</bdi>
+            </li>
+        `,
+    );
+    showDialog(
+        texts.reactions,
+        () => html`
+            <ul>
+                ${rows}
+            </ul>
+        `,
+    );
+}

@@ -1,0 +1,94 @@
+// Finds people by name or address, to write to them or to select them.
+
+import { isAddress, typedAddress } from '../state/address.js';
+import { useLive, useLoaded } from '../state/live.js';
+import { matchesName, nameOf } from '../state/profiles.js';
+import { openChat } from '../state/route.js';
+import { client } from '../state/session.js';
+import { texts } from '../texts/texts.js';
+import { Icon, Placeholder, Spinner } from '../ui/basics.js';
+import { SearchField } from '../ui/form.js';
+import { html, useState } from '../vendor/preact.js';
+import { Person } from './person.js';
+
+/** @typedef {{address: string, name?: string}} Found */
+
+export const SEARCH_DELAY_MS = 250;
+
+/** Contacts and open chats match at once, also offline. The server's results follow. @param {string} query */
+export function usePeople(query) {
+    const { people, conversations } = client();
+    const chats = (conversations.get() ?? []).filter(({ isGroup, address }) => !isGroup && isAddress(address));
+    const { value = [], isLoading } = useLoaded(() => people.find(query), [query], query ? SEARCH_DELAY_MS : 0);
+    const matching = [...useLive(people.contacts), ...chats, ...value].filter(({ address, name }) =>
+        matchesName(`${nameOf(address, name)} ${address.split('@')[0]}`, query),
+    );
+
+    /** @type {Found[]} */
+    const candidates = [...matching, ...(isLoading ? [] : value)];
+    if (isAddress(typedAddress(query))) candidates.push({ address: typedAddress(query) });
+    const names = new Map();
+    for (const { address, name } of candidates) names.set(address, names.get(address) ?? name);
+
+    /** @type {Found[]} */
+    const found = [...names].map(([address, name]) => ({ address, name }));
+    found.sort((one, other) => (one.name ?? one.address).localeCompare(other.name ?? other.address));
+    return { found, isLoading };
+}
+
+/** @param {{people: Found[], onOpen?(): void}} props */
+export function PeopleList({ people, onOpen }) {
+    if (people.length === 0) return null;
+    return html`
+        <h3>${texts.people}</h3>
+        <ul aria-label=${texts.people} onClick=${onOpen}>
+            ${people.map(({ address, name }) => html`
+                <li key=${address}>
+                    <button class="row" onClick=${() => openChat(address)}>
+                        <${Person} address=${address} name=${name} />
+                    </button>
+                </li>
+            `)}
+        </ul>
+    `;
+}
+
+/** @param {{isLoading: boolean}} props */
+export function NobodyFound({ isLoading }) {
+    return isLoading ? html`<${Spinner} />` : html`<${Placeholder} icon="Search" text=${texts.nobodyFound} />`;
+}
+
+/** @param {{selected: Found[], onChange(selected: Found[]): void, excluded?: (string | undefined)[]}} props */
+export function PeoplePicker({ selected, onChange, excluded = [] }) {
+    const [query, setQuery] = useState('');
+    const { found, isLoading } = usePeople(query.trim());
+    const offered = found.filter(({ address }) => !excluded.includes(address));
+    const isSelected = (/** @type {Found} */ person) => selected.some(({ address }) => address === person.address);
+
+    /** @param {Found} person */
+    function toggle(person) {
+        onChange(isSelected(person) ? selected.filter(({ address }) => address !== person.address) : [...selected, person]);
+        setQuery('');
+    }
+
+    return html`
+        <${SearchField} label=${texts.nameOrAddress} value=${query} onChange=${setQuery} />
+        <div class="picker" role="group" aria-label=${texts.members}>
+            ${offered.map((person) => html`
+                <label key=${person.address} class="row">
+                    <${Person} ...${person} />
+                    <input type="checkbox" checked=${isSelected(person)} onChange=${() => toggle(person)} />
+                </label>
+            `)}
+            ${offered.length === 0 && html`<${NobodyFound} isLoading=${isLoading} />`}
+        </div>
+        <div class="chips">
+            ${selected.map((person) => html`
+                <button type="button" class="chip" onClick=${() => toggle(person)}>
+                    ${nameOf(person.address, person.name)}
+                    <${Icon} name="X" label=${texts.remove} />
+                </button>
+            `)}
+        </div>
+    `;
+}

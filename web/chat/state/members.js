@@ -1,0 +1,38 @@
+// The members of groups, and who has written a message.
+
+import { texts } from '../texts/texts.js';
+import { isLocal } from './address.js';
+import { liveValue } from './live.js';
+import { nameOf } from './profiles.js';
+import { client, perAddress, summaryOf } from './session.js';
+
+/** @import { Member, Message } from '../../client/api.js' */
+
+export const membersOf = perAddress(() => liveValue(/** @type {Member[]} */ ([])));
+
+/** @param {string} group */
+export async function loadMembers(group) {
+    membersOf(group).set(await client().groups.members(group));
+}
+
+/** @param {Member} member */
+export const memberName = ({ name, nickname, address }) => name || nickname || nameOf(address ?? '');
+
+/** @param {Member} member */
+export const isSelf = (member) => member.address === client().address;
+
+/** @param {string} group */
+export const ownMember = (group) => membersOf(group).get().find(isSelf);
+
+/** @param {Member | undefined} member */
+export const isModerator = (member) => member?.role === 'owner' || member?.role === 'admin';
+
+/** A remote group can claim any address for its senders, so those keep their nicknames. @param {Message} message */
+export function authorOf({ conversation, sender, nickname, isOwn }) {
+    if (isOwn) return { name: texts.you, address: client().address };
+    if (!nickname) return { name: nameOf(conversation, summaryOf(conversation).name), address: conversation };
+    if (!sender || !isLocal(conversation)) return { name: nickname };
+
+    const members = membersOf(conversation).get();
+    return { name: members.find(({ address }) => address === sender)?.name || nickname, address: sender };
+}

@@ -1,0 +1,50 @@
+// The names and pictures of people and groups.
+
+import { shortAddress } from './address.js';
+import { liveValue, useLive } from './live.js';
+import { client, perAddress } from './session.js';
+
+/** @import { Profile } from '../../client/api.js' */
+
+export const profileOf = perAddress(() => liveValue(/** @type {Profile & {url?: string, isLoaded?: boolean}} */ ({})));
+
+/** The library caches profiles, so this is cheap to repeat. @param {string} address */
+export async function loadProfile(address) {
+    const shown = profileOf(address);
+    const loaded = await client().people.profile(address).catch(shown.get);
+    const { name, picture, url, isLoaded } = shown.get();
+    if (isLoaded && loaded.name === name && loaded.picture === picture) return;
+
+    shown.set({ ...loaded, isLoaded: true, url: loaded.picture && URL.createObjectURL(loaded.picture) });
+    if (url) URL.revokeObjectURL(url);
+}
+
+/** @param {string} address */
+export function contactOf(address) {
+    const contacts = client().people.contacts.get();
+    return contacts.find((contact) => contact.address === address);
+}
+
+/** @param {string} address @param {string} [known] A name that came with the address. */
+export function nameOf(address, known) {
+    return known || contactOf(address)?.name || profileOf(address).get().name || shortAddress(address);
+}
+
+/** @param {string} address @param {string} [known] */
+export function useName(address, known) {
+    useLive(profileOf(address));
+    return nameOf(address, known);
+}
+
+/** Ignores case and accents. @param {string} name @param {string} query */
+export function matchesName(name, query) {
+    /** @param {string} text */
+    const plain = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase();
+    const words = plain(query).split(/\s+/);
+    return words.every((word) => plain(name).includes(word));
+}
+
+/** @param {string} address */
+export function refreshProfile(address) {
+    if (profileOf(address).get().isLoaded) loadProfile(address);
+}

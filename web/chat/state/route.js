@@ -1,0 +1,38 @@
+// The open chat. The browser's history has one entry for the list and one for the chat, so Back always leads to the list.
+
+import { isAddress } from './address.js';
+import { liveValue } from './live.js';
+
+/** @import { Message } from '../../client/api.js' */
+
+export const route = liveValue(/** @type {{address?: string, around?: Message}} */ ({}));
+
+/** @param {string} address @param {Message} [around] The message at which the chat opens. */
+export function openChat(address, around) {
+    const url = `#${new URLSearchParams({ chat: address })}`;
+    if (history.state?.isChat) history.replaceState({ isChat: true }, '', url);
+    else history.pushState({ isChat: true }, '', url);
+    route.set({ address, around });
+}
+
+export function closeChat() {
+    if (!route.get().address) return;
+    route.set({});
+    history.back();
+}
+
+function followUrl() {
+    const parameters = new URLSearchParams(location.hash.slice(1));
+    const address = parameters.get('chat') ?? parameters.get('room') ?? '';
+    // The server's announcements come from its bare domain.
+    if (!isAddress(address) && !/^[\w.-]+$/.test(address)) return route.set({});
+
+    if (!history.state?.isChat) history.replaceState(null, '', location.pathname);
+    openChat(address);
+}
+
+export function startRouting() {
+    addEventListener('popstate', followUrl);
+    navigator.serviceWorker?.addEventListener('message', ({ data }) => openChat(data.jid));
+    followUrl();
+}

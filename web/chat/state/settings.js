@@ -1,0 +1,20 @@
+// What the server tells the page about itself.
+
+/** @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[]}} */
+export const serverSettings = { domain: location.hostname, registration: false, sign_in: null, uploads: [] };
+
+export const SOCKET_URL = new URL('../ws', location.href).href.replace(/^http/, 'ws');
+
+export async function loadSettings() {
+    try {
+        const response = await fetch('server.json');
+        Object.assign(serverSettings, await response.json());
+    } catch (error) {
+        console.warn('The page runs with default settings.', error);
+    }
+}
+
+/** Whether a file can be loaded without telling another site about the user. @param {string} url */
+export function isOwnSite(url) {
+    return [location.origin, ...serverSettings.uploads].some((origin) => url.startsWith(`${origin}/`));
+}

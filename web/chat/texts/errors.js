@@ -1,0 +1,41 @@
+// Explains the library's errors in everyday words.
+
+import { texts } from './texts.js';
+
+/** @import { Reason } from '../../client/api.js' */
+
+/** @typedef {Record<string, keyof typeof texts>} Explanations */
+
+/** @type {Explanations} */
+const GENERAL = {
+    offline: 'unreachable',
+    timeout: 'unreachable',
+    forbidden: 'notAllowed',
+    'not-allowed': 'notAllowed',
+    'not-acceptable': 'notAllowed',
+    'not-authorized': 'notAllowed',
+    'policy-violation': 'notAllowed',
+    'registration-required': 'membersOnly',
+    'item-not-found': 'noSuchAddress',
+    'service-unavailable': 'noSuchAddress',
+    'remote-server-not-found': 'noSuchAddress',
+    'remote-server-timeout': 'noSuchAddress',
+    'resource-constraint': 'limitReached',
+    'too-large': 'tooLarge',
+    'upload-failed': 'uploadFailed',
+    unconfirmed: 'mayHaveArrived',
+    unsupported: 'notOffered',
+    'feature-not-implemented': 'notOffered',
+};
+
+/** An error whose message is already meant for the user. */
+export class ExplainedError extends Error {}
+
+/** @param {unknown} error */
+export const codeOf = (error) => String(/** @type {Reason | undefined} */ (error)?.code);
+
+/** @param {unknown} error @param {Explanations} [specific] What some codes mean for this action. */
+export function explain(error, specific) {
+    if (error instanceof ExplainedError) return error.message;
+    return texts[specific?.[codeOf(error)] ?? GENERAL[codeOf(error)]] ?? texts.failed;
+}

@@ -1,0 +1,24 @@
+// The texts in the user's language. English is built in, and each other language is a file with the same keys.
+
+import { ENGLISH } from './english.js';
+
+const LANGUAGES = ['en', 'de', 'es', 'fr', 'zh'];
+
+export const LOCALE = navigator.languages.find((tag) => LANGUAGES.includes(tag.split('-')[0]) && !tag.includes('@')) ?? 'en';
+export const texts = { ...ENGLISH };
+
+export async function loadLanguage() {
+    const [language] = LOCALE.split('-');
+    if (language === 'en') return;
+    try {
+        const response = await fetch(`texts/${language}.json`);
+        Object.assign(texts, await response.json());
+        document.documentElement.lang = language;
+        document.title = texts.title;
+    } catch (error) {
+        console.warn('The page stays in English.', error);
+    }
+}
+
+/** Replaces placeholders such as `{name}`. @param {string} text @param {Record<string, string | number>} values */
+export const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, key) => String(values[key]));

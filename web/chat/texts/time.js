@@ -1,0 +1,32 @@
+// Dates, times and durations in the user's language.
+
+import { LOCALE, texts } from './texts.js';
+
+const DAY_MS = 86_400_000;
+const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: 'short' });
+const WEEKDAY = new Intl.DateTimeFormat(LOCALE, { weekday: 'long' });
+const SHORT_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short' });
+const LONG_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'long' });
+
+/** @param {number} time */
+export const startOfDay = (time) => new Date(time).setHours(0, 0, 0, 0);
+
+/** @param {number} time */
+const daysAgo = (time) => Math.round((startOfDay(Date.now()) - startOfDay(time)) / DAY_MS);
+
+/** @param {number} time */
+export const clockTime = (time) => CLOCK.format(time);
+
+/** @param {number} time */
+export function dayName(time, dateFormat = LONG_DATE) {
+    const days = daysAgo(time);
+    if (days === 0) return texts.today;
+    if (days === 1) return texts.yesterday;
+    return (days > 0 && days < 7 ? WEEKDAY : dateFormat).format(time);
+}
+
+/** @param {number} time */
+export const listTime = (time) => (daysAgo(time) === 0 ? clockTime(time) : dayName(time, SHORT_DATE));
+
+/** @param {number} seconds */
+export const minutesAndSeconds = (seconds) => `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`;

@@ -1,0 +1,69 @@
+// The stack of dialogs and menus. Each is a modal <dialog>, so the browser confines and restores the focus.
+
+import { liveValue, useLive } from '../state/live.js';
+import { route } from '../state/route.js';
+import { session } from '../state/session.js';
+import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { Toast } from './toast.js';
+
+/** @import { View } from '../vendor/preact.js' */
+
+/**
+ * @typedef {object} Overlay
+ * @property {string} label
+ * @property {string} look
+ * @property {(close: () => void) => View} content
+ * @property {{x: number, y: number}} [at] The point beside which it opens, instead of in the centre.
+ */
+
+const MARGIN = 8;
+const stack = liveValue(/** @type {Overlay[]} */ ([]));
+route.subscribe(() => stack.set([]));
+session.subscribe(() => stack.set([]));
+
+/** @param {Overlay} overlay */
+export function showOverlay(overlay) {
+    stack.set([...stack.get().filter((other) => !other.at), overlay]);
+}
+
+export function Overlays() {
+    const overlays = useLive(stack);
+    if (overlays.length === 0)
+        return html`<${Toast} />`;
+    return overlays.map((overlay) => html`<${Modal} key=${overlay} overlay=${overlay} isTop=${overlay === overlays.at(-1)} />`);
+}
+
+/** @param {HTMLElement} element @param {{x: number, y: number}} point */
+function place({ offsetWidth, offsetHeight, style }, { x, y }) {
+    style.left = `${Math.max(MARGIN, x + offsetWidth + MARGIN > innerWidth ? x - offsetWidth : x)}px`;
+    style.top = `${Math.max(MARGIN, y + offsetHeight + MARGIN > innerHeight ? y - offsetHeight : y)}px`;
+}
+
+/** @param {{overlay: Overlay, isTop: boolean}} props */
+function Modal({ overlay, isTop }) {
+    const element = useRef(/** @type {HTMLDialogElement | null} */ (null));
+    const isPressedOutside = useRef(false);
+    useLayoutEffect(() => {
+        element.current?.showModal();
+        if (element.current && overlay.at) place(element.current, overlay.at);
+    }, []);
+
+    function close() {
+        element.current?.close();
+        stack.set(stack.get().filter((other) => other !== overlay));
+    }
+
+    return html`
+        <dialog
+            ref=${element}
+            class=${overlay.look}
+            aria-label=${overlay.label}
+            onClose=${close}
+            onPointerDown=${(/** @type {Event} */ event) => (isPressedOutside.current = event.target === element.current)}
+            onClick=${() => isPressedOutside.current && close()}
+        >
+            ${overlay.content(close)}
+            ${isTop && html`<${Toast} />`}
+        </dialog>
+    `;
+}
