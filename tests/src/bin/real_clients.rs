@@ -123,7 +123,7 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
     let mut command = Command::new("timeout");
     if matches!(
         name,
-        "console" | "messenger" | "push" | "chat" | "converse" | "quickstart" | "family"
+        "console" | "messenger" | "push" | "chat" | "converse" | "quickstart" | "family" | "school"
     ) {
         let eider = server.command_line()?;
         let words = std::iter::once(eider.get_program()).chain(eider.get_args());
