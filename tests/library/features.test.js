@@ -1,10 +1,18 @@
 // The API against a real server, on a good network.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { deviceOf, equals, people, plainSession, WebSocket } from "./support/devices.js";
-import { Eider, eventually } from "./support/servers.js";
+import { deviceOf, equals, library, people, plainSession, WebSocket } from "./support/devices.js";
+import { Eider, eventually, PASSWORD } from "./support/servers.js";
 
-const server = await new Eider({ host: 'invitations = "accounts"' }).start();
+const HOSTS = `invitations = "accounts"
+  registration = true
+  [[hosts]]
+  name = "captcha.localhost"
+  registration = true
+  registration_captcha = true
+  [[hosts]]
+  name = "closed.localhost"`;
+const server = await new Eider({ host: HOSTS }).start();
 const order = (id) => ({ name: "order", attrs: { xmlns: "urn:example:shop", id }, children: ["<paid>"] });
 
 describe("the API", { concurrency: 3 }, () => {
@@ -25,6 +33,13 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => [typing.get(), anna.messages(bert)[0].state, bert.summary(anna).unread], [[], "delivered", 1]);
     bert.with(anna).markRead(await bert.sees(anna, "hello"));
     await equals(() => [anna.messages(bert)[0].state, bert.summary(anna).unread], ["read", 0]);
+
+    const changed = new Set();
+    anna.chat.people.onProfile((address) => changed.add(address));
+    assert.equal((await anna.chat.people.profile(bert.address)).picture, undefined);
+    await bert.chat.people.setProfile({ picture: new Blob(["picture"], { type: "image/png" }) });
+    await equals(() => [...changed], [bert.address]);
+    assert.equal(await (await anna.chat.people.profile(bert.address)).picture.text(), "picture");
     await anna.chat.people.remove(bert.address);
     await equals(anna.chat.people.contacts.get, []);
   });
@@ -67,12 +82,18 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => laptop.summary(bert).unread, 0);
   });
 
-  test("a timeline opens at a search result, and pages both ways", async (t) => {
+  test("a timeline opens at a search result with its later changes, and pages both ways", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const texts = Array.from({ length: 130 }, (_, index) => `word${index}x`);
     await plainSession(server, anna.address, (exchange) =>
       exchange([
         ...texts.map((text) => `<message type='chat' id='${text}' to='${bert.address}'><body>${text}</body></message>`),
+        ...[
+          "<body>edited</body><replace xmlns='urn:xmpp:message-correct:0' id='word61x'/>",
+          "<body>older</body><replace xmlns='urn:xmpp:message-correct:0' id='word0x'/>",
+          "<retract xmlns='urn:xmpp:message-retract:1' id='word62x'/>",
+          "<reactions xmlns='urn:xmpp:reactions:0' id='word60x'><reaction>👍</reaction></reactions>",
+        ].map((change) => `<message type='chat' to='${bert.address}'>${change}<store xmlns='urn:xmpp:hints'/></message>`),
         "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
       ]),
     );
@@ -81,6 +102,13 @@ describe("the API", { concurrency: 3 }, () => {
     await eventually(() => !timeline.get().isLoading);
     const shown = timeline.get().messages.find(({ key }) => key === found.key);
     assert.ok(shown && timeline.get().hasOlder && timeline.get().hasNewer);
+    assert.equal(shown.reactions[0]?.emoji, "👍");
+    Object.assign(texts, { 0: "older", 61: "edited", 62: "" });
+    await Promise.all([timeline.loadOlder(), timeline.loadOlder()]);
+    assert.deepEqual(
+      timeline.get().messages.map(({ text }) => text),
+      texts.slice(0, 110),
+    );
     await anna.say(bert, "live");
     await Promise.all([timeline.loadOlder(), timeline.loadNewer(), timeline.loadOlder()]);
     assert.deepEqual(
@@ -110,6 +138,7 @@ describe("the API", { concurrency: 3 }, () => {
     const group = await groups.create({ name: "Trip", members: [bert.address, carla.address] });
     await equals(() => anna.summary(group).name, "Trip");
     for (const { chat } of [bert, carla]) await equals(() => chat.groups.invitations.get()[0].from, anna.address);
+    await equals(() => bert.chat.groups.invitations.get()[0].name, "Trip");
     await bert.chat.groups.join(group, { nickname: "Bert" });
     await carla.chat.groups.leave(group);
     for (const { chat } of [bert, laptop, carla]) await equals(chat.groups.invitations.get, []);
@@ -128,6 +157,7 @@ describe("the API", { concurrency: 3 }, () => {
     await groups.moderate(await anna.sees(group, "rude"), "be kind");
     await equals(() => bert.messages(group)[0].retracted, { by: "moderator", reason: "be kind" });
     await groups.setVoice(group, "Bert", false);
+    await equals(async () => (await groups.members(group)).map(({ isMuted }) => isMuted), [false, true]);
     const muted = await bert.say(group, "muted");
     assert.equal(muted.error.code, "forbidden");
     await bert.with(group).discard(muted);
@@ -197,6 +227,86 @@ describe("the API", { concurrency: 3 }, () => {
     await bert.chat.people.report(await bert.sees(anna, "buy now"), "spam");
     await equals(bert.chat.people.blocked.get, [anna.address]);
     assert.match(JSON.stringify(await server.command("report", "list")), new RegExp(anna.address));
+  });
+
+  test("a chat's sender learns the stanza-id without a query", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await anna.with(bert).send({ text: "hello" });
+    await anna.drained();
+    const afterwards = anna.sent.slice(anna.sent.findIndex((frame) => frame.includes("<body>")));
+    assert.doesNotMatch(afterwards.join(), /urn:xmpp:mam/);
+    await equals(() => anna.summary(bert).latest.ids.stanza, (await anna.sees(bert, "hello")).ids.stanza);
+  });
+
+  test("people who share a private group have names, and find each other", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    await bert.chat.people.setProfile({ name: "Uncle Robert" });
+    const group = "family@conference.localhost";
+    await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", anna.address, "--subscribe");
+    await server.command("room", "set", group, "--member", bert.address, "--subscribe");
+    await equals(() => anna.chat.people.find("uncle"), [{ address: bert.address, name: "Uncle Robert" }]);
+    assert.deepEqual(await carla.chat.people.find("uncle"), []);
+    assert.deepEqual(
+      (await anna.chat.groups.members(group)).map(({ name }) => name),
+      [undefined, "Uncle Robert"],
+    );
+
+    const senders = [];
+    anna.chat.onMessage(({ sender }) => senders.push(sender));
+    await bert.say(group, "hello");
+    await equals(() => senders, [bert.address]);
+    await bert.say(carla, "hello");
+    await equals(() => carla.summary(bert).name, "Uncle Robert");
+    assert.doesNotMatch([...anna.sent, ...carla.sent].join(), /<vCard/);
+  });
+
+  test("a mention survives a quotation and an edit, and reveals no hidden address", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = "forum@conference.localhost";
+    const nickname = "Bért #1";
+    await server.command("room", "create", group, "--owner", anna.address);
+    await anna.chat.groups.join(group);
+    await bert.chat.groups.join(group, { nickname });
+    const mentions = [{ address: bert.address, nickname, start: 3, end: 8 }];
+    const sent = await anna.say(group, "🎉 @Bert!", { mentions, replyTo: await anna.say(group, "👍") });
+    assert.deepEqual((await bert.sees(group, "🎉 @Bert!")).mentions, [{ nickname, start: 3, end: 8 }]);
+    await anna.with(group).edit(sent, "@Bert?");
+    assert.deepEqual((await bert.sees(group, "@Bert?")).mentions, [{ nickname, start: 0, end: 5 }]);
+    await equals(() => bert.summary(group).isPublic, true);
+  });
+
+  test("an empty group stays archived until its first message", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const group = await anna.chat.groups.create({ name: "Later" });
+    await anna.with(group).setFlags({ archived: true, pinned: true });
+    const laptop = await deviceOf(t, anna);
+    const flags = () => [laptop.summary(group).archived, laptop.summary(group).pinned];
+    await equals(flags, [true, true]);
+    await anna.say(group, "now");
+    await equals(flags, [false, true]);
+  });
+
+  test("an invitation link can include a group into which its maker may invite", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = await anna.chat.groups.create({ name: "Family" });
+    assert.equal(await anna.chat.people.mayInvite(), true);
+    assert.match(await anna.chat.people.invitationLink({ group }), /^https:\/\/localhost/);
+    await assert.rejects(bert.chat.people.invitationLink({ group }), { code: "forbidden" });
+  });
+
+  test("registration", async (t) => {
+    const url = `ws://127.0.0.1:${server.port}/ws`;
+    const register = (address, solveCaptcha) => library.register({ url, address, password: PASSWORD, solveCaptcha, WebSocket });
+    await assert.rejects(register(await server.addUser("taken")), { code: "conflict" });
+    await assert.rejects(register("new@closed.localhost"), { code: "service-unavailable" });
+    await assert.rejects(register("new@captcha.localhost"), { code: "unsupported" });
+    async function misread(picture) {
+      assert.match(await picture.text(), /^.PNG/);
+      return "wrong";
+    }
+    await assert.rejects(register("new@captcha.localhost", misread), /the answer to the CAPTCHA is wrong/);
+    await register("new@localhost");
+    await (await deviceOf(t, { server, address: "new@localhost" })).online();
   });
 
   test("a pubsub node stays current across a reconnection", async (t) => {

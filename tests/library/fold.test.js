@@ -5,6 +5,7 @@ import { Group } from "../../web/client/src/groups/group.js";
 import { Signal } from "../../web/client/src/live.js";
 import { Archive } from "../../web/client/src/messages/archive.js";
 import { fold } from "../../web/client/src/messages/fold.js";
+import { Folder } from "../../web/client/src/messages/folder.js";
 import { readRecord, unwrap } from "../../web/client/src/messages/record.js";
 import { parse } from "../../web/client/vendor/xmpp.js";
 
@@ -228,4 +229,57 @@ test("only HTTP links become files, and encrypted messages are marked", () => {
     messages.map(({ file, unsupported }) => file?.name ?? unsupported),
     [undefined, "100%", "encrypted"],
   );
+});
+
+test("folding again keeps the objects of unchanged messages", () => {
+  const all = records([bert(1, body("one")), bert(2, body("two")), bert(3, edit(2, "2"))]);
+  const folder = new Folder();
+  const before = folder.fold(all.slice(0, 2), { hasOlder: false });
+  const after = folder.fold(all, { hasOlder: false });
+  assert.equal(after[0], before[0]);
+  assert.deepEqual([before[1].text, after[1].text], ["two", "2"]);
+});
+
+test("folding again after any change equals folding from the start", () => {
+  let seed = 1;
+  const random = (limit) => (seed = (seed * 48271) % 2147483647) % limit;
+  const pick = (list) => list[random(list.length)];
+  const contents = [
+    body,
+    body,
+    retract,
+    (id) => edit(id, seed),
+    (id) => react(id, seed),
+    (id) => `${body(seed)}<reply xmlns='urn:xmpp:reply:0' id='${id}'/>`,
+    (id) => `<retracted xmlns='urn:xmpp:message-retract:1' id='${id}'/>`,
+    (id) => `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/>`,
+    (id) => `<received xmlns='urn:xmpp:receipts' id='${id}'/>`,
+  ];
+  const inChat = () => pick([anna, bert])(random(40), pick(contents)(random(40)));
+  const inGroup = () => occupant("Nick", random(2), random(40), pick(contents)(pick(["", "s"]) + random(40)));
+  for (const stanza of [inChat, inGroup]) {
+    const pool = records(Array.from({ length: 200 }, stanza));
+    const current = pool.slice(0, 25);
+    const folder = new Folder();
+    for (let step = 0; step < 600; step++) {
+      if (step % 2) current.splice(random(current.length), 1);
+      else current.splice(random(current.length + 1), 0, pick(pool));
+      const options = { hasOlder: step % 100 < 50 };
+      assert.deepEqual(folder.fold(current, options), fold(current, options));
+    }
+  }
+});
+
+test("malformed and overlapping mentions are left out", () => {
+  const mention = (uri, begin, end) =>
+    `<reference xmlns='urn:xmpp:reference:0' type='mention' uri='${uri}' begin='${begin}' end='${end}'/>`;
+  const all = [
+    ["xmpp:a@b", 0, 3],
+    ["xmpp:c@d", 2, 4],
+    ["xmpp:%", 4, 5],
+    ["https://b", 4, 5],
+    ["xmpp:e@f", 5, "x"],
+  ];
+  const [{ mentions }] = folded(bert(1, body("abcdef") + all.map((one) => mention(...one)).join("")));
+  assert.deepEqual(mentions, [{ address: "a@b", start: 0, end: 3 }]);
 });

@@ -91,6 +91,22 @@ test("other implementations", async (t) => {
     );
   });
 
+  await t.test("the remote room can be archived, marked unread and deleted, on all devices", async () => {
+    const laptop = await deviceOf(t, anna);
+    const flags = () => [laptop.summary(ROOM).archived, laptop.summary(ROOM).markedUnread];
+    await equals(() => anna.summary(ROOM).latest.text, "up");
+    await anna.with(ROOM).setFlags({ archived: true, markedUnread: true });
+    await equals(flags, [true, true]);
+    await anna.say(ROOM, "next");
+    await laptop.sees(ROOM, "next");
+    await equals(flags, [false, false]);
+
+    await anna.with(ROOM).delete();
+    await equals(() => [anna.texts(ROOM), laptop.texts(ROOM), laptop.summary(ROOM).latest], [[], [], undefined]);
+    await anna.say(ROOM, "new");
+    for (const device of [anna, laptop, await deviceOf(t, anna)]) await equals(() => device.texts(ROOM), ["new"]);
+  });
+
   await t.test("a remote server's refusal is shown, also after a restart", async () => {
     const states = () => anna.messages("nobody@prosody.test").map(({ state, error }) => [state, error?.code]);
     await anna.with("nobody@prosody.test").send({ text: "hello" });

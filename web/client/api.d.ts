@@ -2,6 +2,8 @@
 
 /** Starts to connect, and reconnects until `close` or `logout` is called, or the login is refused. */
 export function createChat(options: Options): Chat;
+/** Creates an account on a host with open registration. The code `conflict` means that the address is taken. */
+export function register(options: Registration): Promise<void>;
 /** For a trusted browser. All its tabs share the login, the outbox and the drafts. */
 export function indexedDbStore(name?: string): Store;
 /** Keeps nothing beyond the page or the process. */
@@ -23,6 +25,12 @@ export interface Options {
     rewriteUploadUrl?(url: string): string;
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
+}
+
+export interface Registration extends Pick<Options, 'url' | 'address' | 'WebSocket'> {
+    password: string;
+    /** Called if the host requires a CAPTCHA. It returns what the user reads in the picture. */
+    solveCaptcha?(picture: Blob): Promise<string>;
 }
 
 /** A value that changes. `get` returns the same object until then. Both functions work without their object. */
@@ -91,6 +99,8 @@ export interface ConversationSummary extends Flags {
     address: string;
     name?: string;
     isGroup: boolean;
+    /** Whether it is a group that needs no membership. For a subscribed group, that is known once it has been opened. */
+    isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
     /** At most 100. */
@@ -103,8 +113,18 @@ export interface Content {
     text?: string;
     file?: File;
     replyTo?: Message;
+    /** The members of a group whom the text names. */
+    mentions?: readonly Mention[];
     /** The app's own elements. Each needs an `xmlns` attribute. */
     elements?: readonly XmlElement[];
+}
+
+/** It needs an address or a nickname. `text.slice(start, end)` is the name in the text. */
+export interface Mention {
+    address?: string;
+    nickname?: string;
+    start: number;
+    end: number;
 }
 
 export interface Conversation {
@@ -170,6 +190,8 @@ export interface Message {
     file?: { name: string; url?: string; progress?: number };
     /** `key` is missing if the original is not loaded. `text` is then the sender's quotation, if any. */
     replyTo?: { id: string; key?: string; text: string };
+    /** In the order of the text, and without overlaps. */
+    mentions: readonly Mention[];
     /** `senders` has addresses, or nicknames in a group. */
     reactions: readonly { emoji: string; senders: readonly string[]; isOwn: boolean }[];
     elements: readonly XmlElement[];
@@ -212,14 +234,20 @@ export interface People {
     unblock(address: string): Promise<void>;
     /** Reports a message to the administrators, and blocks its sender. */
     report(message: Message, reason: 'spam' | 'abuse'): Promise<void>;
-    /** Searches the contacts and the host's user search by name. */
+    /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
     find(words: string): Promise<{ address: string; name?: string }[]>;
     /** The profile of a person, or the picture of a group. It is cached for five minutes. */
     profile(address: string): Promise<Profile>;
+    /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
+    names(addresses: readonly string[]): Promise<Map<string, string>>;
+    /** Reports that a profile may have changed: the user's own, a group's, or the picture of a contact who is online. */
+    onProfile(listener: (address: string) => void): () => void;
     setProfile(changes: Profile): Promise<void>;
     setPresence(presence: 'online' | 'away' | 'busy'): void;
-    /** Creates a link for one new account. */
-    invitationLink(): Promise<string>;
+    /** Whether the host lets the user create invitation links. */
+    mayInvite(): Promise<boolean>;
+    /** Creates a link for one new account, which also becomes a member of `group`. */
+    invitationLink(options?: { group?: string }): Promise<string>;
 }
 
 export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';
@@ -227,13 +255,17 @@ export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';
 export interface Member {
     address?: string;
     nickname?: string;
+    /** The user's name for this contact, or else the name in the member's profile. */
+    name?: string;
     role: Role;
+    /** Whether a moderator has taken the voice of somebody who is present. */
+    isMuted: boolean;
     /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
     isPresent: boolean;
 }
 
 export interface Groups {
-    readonly invitations: Live<readonly { group: string; from: string; reason?: string }[]>;
+    readonly invitations: Live<readonly { group: string; name?: string; from: string; reason?: string }[]>;
     /** Creates a private group, invites the members, and returns its address. */
     create(options: { name: string; members?: readonly string[] }): Promise<string>;
     /** Joins on all of the user's devices. This also accepts an invitation. */
@@ -257,7 +289,8 @@ export interface Push {
     key(): Promise<string>;
     /** Takes `subscription.toJSON()`. Call it after each `createChat`. */
     enable(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
-    disable(): Promise<void>;
+    /** `node` selects a registration (XEP-0357) that another client has made, instead of this device's. */
+    disable(node?: string): Promise<void>;
 }
 
 export interface PubsubItem {

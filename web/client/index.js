@@ -2,5 +2,6 @@
 
 export { createChat } from './src/chat.js';
 export { ChatError } from './src/errors.js';
+export { register } from './src/register.js';
 export { indexedDbStore } from './src/stores/indexed-db.js';
 export { memoryStore } from './src/stores/memory.js';

@@ -111,6 +111,8 @@ export class Eider {
   }
 }
 
+export const DATABASE = "postgres://postgres@127.0.0.1:21999/postgres";
+
 export async function startCluster({ options, ...others }) {
   const directory = scratch();
   const programs = `/usr/lib/postgresql/${Math.max(...readdirSync("/usr/lib/postgresql"))}/bin`;
@@ -130,7 +132,7 @@ export async function startCluster({ options, ...others }) {
   const members = [];
   for (const number of [0, 1, 2]) {
     const shared = `${options}
-      storage = { engine = "postgres", dsn = "postgres://postgres@127.0.0.1:21999/postgres" }
+      storage = { engine = "postgres", dsn = "${DATABASE}" }
       cluster = { join_secret = "${"0123456789abcdef".repeat(2)}", address = "127.0.0.${11 + number}", settle_seconds = 2 }`;
     members.push(await new Eider({ ...others, number, options: shared }).start());
   }

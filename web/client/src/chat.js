@@ -1,21 +1,24 @@
 // Builds a client from its parts.
 
 import { Conversation } from './conversation.js';
-import { ignoreRefusal, invalid } from './errors.js';
+import { ignoreRefusal } from './errors.js';
 import { GroupActions } from './groups/actions.js';
 import { Groups } from './groups/groups.js';
 import { List } from './list/list.js';
+import { Unlisted } from './list/unlisted.js';
 import { derive } from './live.js';
 import { Feed } from './messages/feed.js';
 import { fold } from './messages/fold.js';
 import { Markers } from './messages/markers.js';
 import { OWN } from './messages/record.js';
 import { search } from './messages/search.js';
+import { checkOptions } from './options.js';
 import { Outbox } from './outbox/outbox.js';
 import { peopleActions } from './people/actions.js';
 import { Contacts } from './people/contacts.js';
+import { Names } from './people/names.js';
 import { Profiles } from './people/profiles.js';
-import { bare, normalise } from './protocol/address.js';
+import { normalise } from './protocol/address.js';
 import { fromPlain, toPlain } from './protocol/xml.js';
 import { Pubsub } from './pubsub.js';
 import { pushActions } from './push.js';
@@ -31,16 +34,20 @@ import { Session } from './session.js';
  * @property {Groups} groups
  * @property {Feed} feed
  * @property {Markers} markers
+ * @property {Names} names
+ * @property {Unlisted} unlisted
  * @property {Outbox} outbox
  */
 
 /** @type {typeof api.createChat} */
 export function createChat(options) {
-    const session = new Session(checked(options));
+    const session = new Session(checkOptions(options));
     const groups = new Groups(session);
     const feed = new Feed(session, groups);
     const base = { session, groups, feed, contacts: new Contacts(session), profiles: new Profiles(session) };
-    const parts = { ...base, markers: new Markers(base), outbox: new Outbox(base) };
+    const markers = new Markers(base);
+    const unlisted = new Unlisted({ ...base, markers });
+    const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const push = pushActions(session);
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();
@@ -75,17 +82,6 @@ export function createChat(options) {
         close: () => session.stop({ state: 'closed' }),
         logout: () => logOut(session, push),
     };
-}
-
-/** @param {api.Options} options */
-function checked(options) {
-    const { protocol, hostname } = new URL(options.url);
-    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
-    if (protocol !== 'wss:' && !(protocol === 'ws:' && isLoopback)) throw invalid('The URL must start with wss://.');
-    if (!options.WebSocket && !globalThis.WebSocket) throw invalid('Pass the option WebSocket, for example from the package ws.');
-    const address = bare(normalise(options.address));
-    if (!address.includes('@')) throw invalid('The address must have the form user@domain.');
-    return { ...options, address };
 }
 
 /** @param {Session} session @param {api.Push} push */

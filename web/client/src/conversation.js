@@ -1,8 +1,9 @@
 // What a user can do in one chat or group.
 
-import { invalid } from './errors.js';
-import { changeRequest } from './list/inbox.js';
+import { invalid, logUnexpected } from './errors.js';
+import { changeFlags } from './list/flags.js';
 import { derive } from './live.js';
+import { keepMentions } from './messages/mentions.js';
 import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
 import { serial } from './tasks.js';
@@ -14,8 +15,12 @@ const QUOTATION_CHARACTERS = 100;
 /** @param {string} text */
 const quote = (text) => [...text.replace(/\s+/g, ' ')].slice(0, QUOTATION_CHARACTERS).join('');
 
-/** @param {api.Message} message */
-const replyOf = ({ replyTo }) => replyTo && { id: replyTo.id, text: quote(replyTo.text) };
+/** The payload that repeats a message with another text. @param {api.Message} message @param {string} text */
+function withText(message, text) {
+    const { file, replyTo, elements } = message;
+    const reply = replyTo && { id: replyTo.id, text: quote(replyTo.text) };
+    return { text, url: file?.url, reply, mentions: keepMentions(message, text), elements };
+}
 
 /** @implements {api.Conversation} */
 export class Conversation {
@@ -42,7 +47,7 @@ export class Conversation {
     }
 
     /** @param {api.Content} content */
-    async send({ text, file, replyTo, elements }) {
+    async send({ text, file, replyTo, mentions, elements }) {
         if (text !== undefined && typeof text !== 'string') throw invalid('The text must be a string.');
         if (file && !(file.name && typeof file.arrayBuffer === 'function')) throw invalid('The file must be a File with a name.');
         if (!text && !file && !elements?.length) throw invalid('A message needs a text, a file or elements.');
@@ -51,12 +56,12 @@ export class Conversation {
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
             text: quote(replyTo.text),
         };
-        return this.#queue({ text, reply, elements }, file);
+        return this.#queue({ text, reply, mentions: mentions?.map((mention) => this.#mention(mention)), elements }, file);
     }
 
     /** @param {api.Message} message @param {string} text */
     async edit(message, text) {
-        const { key, ids, file, elements } = this.#own(message);
+        const { key, ids, file } = this.#own(message);
         if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url)) {
             throw invalid('This message cannot be edited.');
         }
@@ -67,7 +72,7 @@ export class Conversation {
             this.#parts.feed.forget((record) => record.kind === 'error' && record.target === ids.id);
         }
         // XEP-0308 §4: an edit replaces the whole content.
-        await this.#queue({ changes: key, replaces: ids.id, text, url: file?.url, reply: replyOf(message), elements });
+        await this.#queue({ changes: key, replaces: ids.id, ...withText(message, text) });
     }
 
     /** @param {api.Message} message @param {readonly string[]} emojis */
@@ -89,12 +94,12 @@ export class Conversation {
 
     /** @param {api.Message} message */
     async retry(message) {
-        const { key, state, ids, text, file, elements } = message;
+        const { key, state, ids, text } = message;
         if (state === 'failed' && ids.stanza) {
             // A remote server has refused it after it was stored here, so this is a new message.
             const edits = this.#parts.outbox.entries.get().filter((entry) => entry.replaces && entry.changes === key);
             await this.#parts.outbox.discard(this.address, key);
-            await this.#queue({ text: edits.at(-1)?.text ?? text, url: file?.url, reply: replyOf(message), elements });
+            await this.#queue(withText(message, edits.at(-1)?.text ?? text));
         } else {
             await this.#parts.outbox.retry(this.address, key);
         }
@@ -107,16 +112,18 @@ export class Conversation {
 
     /** @param {api.Message} message */
     markRead(message) {
-        this.#parts.markers.markRead(message);
+        const { markers, unlisted } = this.#parts;
+        const isNew = markers.markRead(message);
+        if (isNew && unlisted.flags(this.address)?.markedUnread) this.setFlags({ markedUnread: false }).catch(logUnexpected);
     }
 
     /** @param {Partial<api.Flags>} flags */
     async setFlags(flags) {
-        await this.#parts.session.request('set', changeRequest(this.address, { ...flags, deleted: undefined }));
+        await changeFlags(this.#parts, this.address, { ...flags, deleted: undefined });
     }
 
     async delete() {
-        await this.#parts.session.request('set', changeRequest(this.address, { deleted: true }));
+        await changeFlags(this.#parts, this.address, { deleted: true });
         await this.#parts.outbox.remove((entry) => entry.to === this.address && Boolean(entry.failure));
     }
 
@@ -144,6 +151,13 @@ export class Conversation {
         if (!message.isOwn || message.conversation !== this.address)
             throw invalid("This is not one of the user's messages here.");
         return message;
+    }
+
+    /** A moderator knows addresses that an anonymous group must not learn. @param {api.Mention} mention */
+    #mention({ address, nickname, start, end }) {
+        if (!address && !nickname) throw invalid('A mention needs an address or a nickname.');
+        const usesAddress = address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
+        return usesAddress ? { address, start, end } : { nickname, start, end };
     }
 
     /** XEP-0461 §4.1 @param {api.Message} message */

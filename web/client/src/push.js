@@ -10,10 +10,11 @@ import { Job } from './tasks.js';
 export function pushActions(session) {
     /** @type {Record<string, string | undefined> | undefined} */
     let enabled;
+    const service = { xmlns: ns.PUSH, jid: domainOf(session.account) };
     /** @param {typeof enabled} fields */
     async function register(fields) {
         const connection = await session.connected();
-        const attrs = { xmlns: ns.PUSH, jid: domainOf(session.account), node: session.storage.device.get()?.tag };
+        const attrs = { ...service, node: session.storage.device.get()?.tag };
         await connection.request('set', fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs));
         enabled = fields;
     }
@@ -23,6 +24,8 @@ export function pushActions(session) {
     return {
         key: async () => (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
         enable: ({ endpoint, keys }) => register({ service: 'webpush', endpoint, p256dh: keys?.p256dh, auth: keys?.auth }),
-        disable: () => register(undefined),
+        async disable(node) {
+            await (node ? session.request('set', xml('disable', { ...service, node })) : register(undefined));
+        },
     };
 }

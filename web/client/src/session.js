@@ -170,7 +170,9 @@ export class Session {
         try {
             await this.#login.bind(connection, this.storage.tab);
             this.services ??= await findServices(connection);
+            const ownCarbons = xml('enable', { xmlns: ns.CARBONS }, xml('own', { xmlns: ns.EIDER_CARBONS }));
             await Promise.all([
+                connection.request('set', ownCarbons).catch(ignoreRefusal),
                 connection.request('set', xml('skip-replay', { xmlns: ns.EIDER_MUCSUB })).catch(ignoreRefusal),
                 // Presence starts the notifications, so no change falls between them and the loaded state.
                 this.sendPresence(connection).then(() => Promise.all(this.loaders.map((load) => load(connection)))),

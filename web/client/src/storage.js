@@ -12,7 +12,7 @@ import { serial } from './tasks.js';
 /**
  * @typedef {{id: string, tag: string, tokens: string[]}} Device Only the server learns `id`, whereas `tag` is public.
  * @typedef {{conversation: string, text: string}} Draft
- * @typedef {{group: string, from: string, reason?: string, password?: string}} Invitation
+ * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string}} Invitation
  */
 
 /**

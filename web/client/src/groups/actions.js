@@ -3,18 +3,18 @@
 import { xml } from '../../vendor/xmpp.js';
 import { ChatError, errorOf, ignoreRefusal, invalid, logUnexpected } from '../errors.js';
 import { derive } from '../live.js';
-import { bare, normalise } from '../protocol/address.js';
+import { normalise } from '../protocol/address.js';
 import { describe } from '../protocol/discovery.js';
 import { publishPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
+import { adminQuery, readMembers } from './members.js';
 
 /** @import * as api from '../../api.js' */
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Group } from './group.js' */
 
 const PRIVATE_GROUP = { persistentroom: '1', membersonly: '1', publicroom: '0', whois: 'anyone' };
-const ROLES = /** @type {const} */ (['owner', 'admin', 'member']);
 
 /** @param {Record<string, string>} settings */
 function configuration(settings) {
@@ -22,22 +22,21 @@ function configuration(settings) {
     return xml('query', { xmlns: ns.MUC_OWNER }, form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }));
 }
 
-/** @param {Record<string, string>} item */
-const adminQuery = (item) => xml('query', { xmlns: ns.MUC_ADMIN }, xml('item', item));
-
 /** @implements {api.Groups} */
 export class GroupActions {
     #session;
     #groups;
     #profiles;
+    #names;
 
     /** @param {import('../chat.js').Parts} parts */
-    constructor({ session, groups, profiles }) {
+    constructor({ session, groups, profiles, names }) {
         this.#session = session;
         this.#groups = groups;
         this.#profiles = profiles;
+        this.#names = names;
         this.invitations = derive(session.storage.invitations, (all) =>
-            all.map(({ group, from, reason }) => ({ group, from, reason })),
+            all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
         );
     }
 
@@ -121,25 +120,9 @@ export class GroupActions {
     /** @param {string} address */
     async members(address) {
         const { connection, group } = await this.#enter(address);
-        const lists = await Promise.all(
-            ROLES.map((affiliation) =>
-                connection.request('get', adminQuery({ affiliation }), group.address).catch(ignoreRefusal),
-            ),
-        );
-        /** @type {Map<string, api.Member>} */
-        const members = new Map();
-        for (const [index, role] of ROLES.entries()) {
-            for (const {
-                attrs: { jid = '', nick },
-            } of lists[index]?.getChildren('item') ?? []) {
-                members.set(bare(jid), { address: bare(jid), nickname: nick, role, isPresent: false });
-            }
-        }
-        for (const [nickname, occupant] of group.occupants) {
-            const role = ROLES.find((one) => one === occupant.affiliation) ?? 'none';
-            members.set(occupant.address ?? `/${nickname}`, { address: occupant.address, nickname, role, isPresent: true });
-        }
-        return [...members.values()];
+        const members = await readMembers(connection, group);
+        await this.#names.load(members.flatMap((member) => member.address ?? []));
+        return members.map((member) => ({ ...member, name: member.address && this.#names.of(member.address) }));
     }
 
     /** @param {string} address @param {string} member @param {api.Role} role */

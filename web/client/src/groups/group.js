@@ -34,7 +34,7 @@ export class Group {
     isShutOut = false;
     /** The user's own. @type {string | undefined} */
     nickname;
-    /** By nickname. @type {Map<string, {address?: string, affiliation?: string}>} */
+    /** By nickname. @type {Map<string, {address?: string, affiliation?: string, isMuted: boolean}>} */
     occupants = new Map();
     /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
     info;
@@ -63,6 +63,15 @@ export class Group {
 
     get hasArchive() {
         return this.info?.features.includes(ns.MAM) ?? true;
+    }
+
+    get isPublic() {
+        return Boolean(this.info && !this.info.features.includes('muc_membersonly'));
+    }
+
+    /** What list/flags.js has stored. */
+    get marks() {
+        return this.bookmark?.getChild('extensions')?.getChild('marks', ns.EIDER_CLIENT)?.attrs;
     }
 
     get showsAddresses() {
@@ -144,13 +153,13 @@ export class Group {
         if (!nickname || (type && type !== 'unavailable')) return;
         const codes = statusCodes(presence);
         const isOwn = codes.includes(STATUS.self);
-        const { jid, affiliation } = presence.getChild('x', ns.MUC_USER)?.getChild('item')?.attrs ?? {};
+        const { jid, affiliation, role } = presence.getChild('x', ns.MUC_USER)?.getChild('item')?.attrs ?? {};
         const address = isOwn ? this.#session.account : jid && bare(jid);
         const occupantId = this.#occupantId(presence);
         if (occupantId && address) this.#addresses.set(occupantId, address);
 
         if (!type) {
-            this.occupants.set(nickname, { address, affiliation });
+            this.occupants.set(nickname, { address, affiliation, isMuted: role === 'visitor' });
             if (isOwn) this.nickname = nickname;
             return;
         }
@@ -166,12 +175,13 @@ export class Group {
         const nickname = resourceOf(stanza.attrs.from ?? '');
         if (!nickname) return { author: ROOM };
 
-        // An occupant could put an address into a live message. The archive appends its own.
-        const archived = isArchived ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid : undefined;
+        // An occupant could put an address into a live message. The archive appends its own, as Eider does for a subscriber.
+        const isTrusted = isArchived || (this.isSubscribed && this.isLocal);
+        const stated = isTrusted ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid : undefined;
         const occupantId = this.#occupantId(stanza);
-        if (occupantId && archived && !this.#addresses.has(occupantId)) this.#addresses.set(occupantId, bare(archived));
+        if (occupantId && stated && !this.#addresses.has(occupantId)) this.#addresses.set(occupantId, bare(stated));
         const isCurrent = !isArchived && !stanza.getChild('delay', ns.DELAY);
-        const byNickname = isCurrent ? this.occupants.get(nickname)?.address : archived && bare(archived);
+        const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && bare(stated);
         const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
 
         // A subscriber does not learn its occupant id, but its nickname is reserved.

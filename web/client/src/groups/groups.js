@@ -5,8 +5,10 @@ import { ignoreRefusal, logUnexpected } from '../errors.js';
 import { Signal } from '../live.js';
 import { unwrap } from '../messages/record.js';
 import { bare, domainOf } from '../protocol/address.js';
+import { describe } from '../protocol/discovery.js';
 import { eventOf, readPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
+import { Job } from '../tasks.js';
 import { Group } from './group.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -19,6 +21,8 @@ export class Groups {
     changed = new Signal();
     /** The address of a group whose messages now arrive live. @type {Signal<string>} */
     entered = new Signal();
+    /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
+    cleared = new Signal();
     /** @type {Map<string, Group>} */
     #groups = new Map();
     #session;
@@ -29,6 +33,8 @@ export class Groups {
         this.#session = session;
         session.loaders.push((connection) => this.#load(connection));
         session.online.on(() => this.all().forEach((group) => group.update()));
+        const naming = new Job(session, (connection) => this.#nameInvitations(connection));
+        for (const on of [session.online.on, session.storage.invitations.subscribe]) on(() => naming.schedule());
         session.stanzas.on((stanza) => {
             if (stanza.is('presence')) this.#groups.get(bare(stanza.attrs.from ?? ''))?.receivePresence(stanza);
             if (!stanza.is('message') || stanza.attrs.type === 'error') return;
@@ -69,7 +75,9 @@ export class Groups {
     /** @param {string} address @param {Element | undefined} bookmark */
     setBookmark(address, bookmark) {
         const group = this.get(address);
+        const deleted = group.marks?.deleted;
         group.bookmark = bookmark;
+        if (group.marks?.deleted !== deleted) this.cleared.emit(address);
         group.isListed = false;
         group.update();
         this.removeInvitation(address).catch(logUnexpected);
@@ -119,6 +127,17 @@ export class Groups {
         const { connection } = this.#session;
         const isReconfigured = stanza.attrs.type === 'groupchat' && stanza.getChild('x', ns.MUC_USER)?.getChild('status');
         if (isReconfigured && connection) group.describe(connection).catch(logUnexpected);
+    }
+
+    /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
+    async #nameInvitations(connection) {
+        const { storage, services } = this.#session;
+        for (const { group, name: known } of storage.invitations.get()) {
+            if (known || domainOf(group) !== services?.rooms) continue;
+            const name = (await describe(connection, group).catch(ignoreRefusal))?.name;
+            if (!name || this.#session.isStopped) continue;
+            await storage.invitations.update((all) => all.map((one) => (one.group === group ? { ...one, name } : one)));
+        }
     }
 
     /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */

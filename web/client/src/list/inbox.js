@@ -41,6 +41,7 @@ export async function readMuted(connection) {
 export async function readInbox(connection, groups) {
     /** @type {Map<string, Partial<ConversationSummary>>} */
     const entries = new Map();
+    const seen = new Set();
     for (let after = ''; ;) {
         const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, '500'), after && xml('after', {}, after));
         const { results, fin } = await collect(connection, 'get', connection.account, () =>
@@ -50,9 +51,12 @@ export async function readInbox(connection, groups) {
             const entry = result.getChild('entry', ns.INBOX);
             const state = entry?.getChild('conversation', ns.CONVERSATIONS);
             after = entry?.attrs.jid ?? '';
+            seen.add(after);
             // The list also has the groups of the server's other hosts.
             const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
             if (message?.attrs.type === 'groupchat') groups.get(after);
+            // An invitation or a private message makes a remote group look like a chat.
+            else if (groups.find(after) || message?.getChild('x', ns.MUC_USER)?.getChild('invite')) continue;
             const { record } = readRow(result, groups);
             entries.set(after, {
                 ...readFlags(state),
@@ -62,7 +66,7 @@ export async function readInbox(connection, groups) {
                 latest: record && fold([record])[0],
             });
         }
-        if (results.length === 0 || entries.size >= Number(fin?.attrs.total)) {
+        if (results.length === 0 || seen.size >= Number(fin?.attrs.total)) {
             return { entries, isComplete: fin?.attrs.complete !== 'false' };
         }
     }

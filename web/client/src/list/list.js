@@ -9,7 +9,7 @@ import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
 import { readFlags, readInbox, readMuted } from './inbox.js';
-import { Unlisted, UNREAD_MAX } from './unlisted.js';
+import { UNREAD_MAX } from './unlisted.js';
 
 /** @import { Flags, ConversationSummary } from '../../api.js' */
 
@@ -31,7 +31,7 @@ export class List {
     constructor(parts) {
         const { session, feed, groups, markers, contacts, outbox } = parts;
         this.#parts = parts;
-        this.#unlisted = new Unlisted(parts);
+        this.#unlisted = parts.unlisted;
         this.#refresh = new Job(session, (connection) => this.#load(connection));
         session.loaders.push(async (connection) => {
             this.#flags = new Map((await readMuted(connection)).map((address) => [address, { muted: true }]));
@@ -50,7 +50,7 @@ export class List {
 
     /** @param {import('../protocol/connection.js').Connection} connection */
     async #load(connection) {
-        const { groups } = this.#parts;
+        const { groups, names } = this.#parts;
         this.#isRefreshing = true;
         const inbox = await readInbox(connection, groups)
             .catch(ignoreRefusal)
@@ -70,6 +70,9 @@ export class List {
             if (!entry && group.wantsJoin) this.#unlisted.load(group.address);
             else if (group.hasArchive) this.#unlisted.forget(group.address);
         }
+        this.#publish();
+
+        await names.load([...this.#entries].flatMap(([address, { name }]) => (name || groups.find(address) ? [] : address)));
         this.#publish();
     }
 
@@ -142,7 +145,7 @@ export class List {
 
     /** @param {string} address @returns {ConversationSummary} */
     #summarise(address) {
-        const { groups, contacts, outbox } = this.#parts;
+        const { groups, contacts, names, outbox } = this.#parts;
         const group = groups.find(address);
         const entry = this.#entries?.get(address);
         const unlisted = this.#unlisted.summary(address);
@@ -153,17 +156,21 @@ export class List {
         // The server's list lacks the addresses behind nicknames. They are left out, so that all devices show the same.
         const preview = latest?.nickname && !latest.isOwn ? { ...latest, sender: undefined } : latest;
         const extensions = entry ? undefined : group?.bookmark?.getChild('extensions');
+        const marks = entry ? undefined : this.#unlisted.flags(address);
+        const ownName = group ? group.info?.name || group.bookmark?.attrs.name : names.of(address);
         return {
             pinned: Boolean(extensions?.getChild('pinned')),
             muted: Boolean(extensions?.getChild('notify')?.getChild('never')),
             archived: false,
             markedUnread: false,
             ...(entry ?? this.#flags.get(address)),
+            ...marks,
             address,
-            name: contacts.items.get(address)?.attrs.name || entry?.name || group?.info?.name || group?.bookmark?.attrs.name,
+            name: contacts.items.get(address)?.attrs.name || entry?.name || ownName,
             isGroup: Boolean(group),
+            isPublic: Boolean(group?.isPublic),
             left: Boolean(entry?.left || group?.isShutOut),
-            unread,
+            unread: marks?.markedUnread ? unread || 1 : unread,
             latest: unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest })) ? unsent : preview,
         };
     }

@@ -19,11 +19,14 @@ export class Unlisted {
     #loaded = new Set();
     #parts;
 
-    /** @param {import('../chat.js').Parts} parts */
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'markers'>} parts */
     constructor(parts) {
         this.#parts = parts;
         parts.session.online.on(() => this.#loaded.clear());
-        parts.groups.entered.on((address) => this.#loaded.delete(address) && this.load(address));
+        parts.groups.cleared.on((address) => this.forget(address));
+        for (const { on } of [parts.groups.entered, parts.groups.cleared]) {
+            on((address) => this.#loaded.delete(address) && this.load(address));
+        }
     }
 
     addresses() {
@@ -56,6 +59,19 @@ export class Unlisted {
             const { rows } = await new Archive(connection, groups, address).page({ before: '', max: UNREAD_MAX });
             this.#set(address, [...recordsOf(rows), ...this.#records(address).filter((record) => !covered.has(record))]);
         }).schedule();
+    }
+
+    /** The same on all devices, until the next message. @param {string} address */
+    lastId(address) {
+        const ids = this.#recent.get(address)?.messages.at(-1)?.ids;
+        return ids?.stanza ?? ids?.id ?? 'empty';
+    }
+
+    /** The marks in a group's bookmark that are still in effect. @param {string} address */
+    flags(address) {
+        const marks = this.#parts.groups.find(address)?.marks;
+        const last = this.lastId(address);
+        return marks && { archived: marks.archived === last, markedUnread: marks.unread === last };
     }
 
     /** @param {string} address */

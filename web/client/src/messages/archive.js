@@ -12,7 +12,8 @@ import { readRecord } from './record.js';
 
 /**
  * @typedef {{id: string, record?: MessageRecord}} Row A row without a record is still a position in the archive.
- * @typedef {{before?: string, after?: string, max?: number, words?: string}} Query An empty `before` selects the last page.
+ * @typedef {{before?: string, after?: string, max?: number, words?: string, changesOf?: string[]}} Query
+ *     An empty `before` selects the last page.
  */
 
 export const PAGE_ROWS = 50;
@@ -45,6 +46,9 @@ export function readRow(stanza, reader) {
     return { id, record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }) };
 }
 
+/** The time is for a search, whose results lack the marked row. @param {Row} row @param {Element['attrs']} [marks] */
+const isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.['deleted-at']);
+
 export class Archive {
     #connection;
     #groups;
@@ -64,12 +68,14 @@ export class Archive {
     }
 
     /** @param {Query} query */
-    async page({ before, after, max = PAGE_ROWS, words }) {
+    async page({ before, after, max = PAGE_ROWS, words, changesOf }) {
         const group = this.#group;
+        if (before === undefined) after ??= group?.marks?.deleted;
         const filter = form({
             'FORM_TYPE': ns.MAM,
             'with': group ? undefined : this.#address,
             '{urn:xmpp:fulltext:0}fulltext': words,
+            '{urn:eider:mam:0}changes-of': changesOf,
         });
         const paging = xml(
             'set',
@@ -94,7 +100,9 @@ export class Archive {
                 const belongs = record?.isGroup === Boolean(group) && (!this.#address || record.conversation === this.#address);
                 return { id, record: belongs ? record : undefined };
             });
-        return { rows, isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 };
+
+        const deleted = before === undefined ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
+        return { rows: rows.slice(deleted), isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 || deleted > 0 };
     }
 
     /**
@@ -134,4 +142,4 @@ export class Archive {
 }
 
 /** @param {Row[]} rows */
-export const recordsOf = (rows) => rows.flatMap((row) => row.record ?? []);
+export const recordsOf = (rows) => rows.map((row) => row.record).filter((record) => record !== undefined);

@@ -44,6 +44,7 @@ export class Feed {
             const isDelayed = [outer, stanza].some((one) => one.getChild('delay', ns.DELAY));
             this.add({ record, stanza, isDelayed, isCarbon: stanza !== outer && !record.isGroup });
         });
+        groups.cleared.on((address) => this.deleted.emit(address));
         this.deleted.on((address) => this.forget((record) => record.conversation === address));
     }
 

@@ -9,14 +9,19 @@ import { OWN, ROOM } from './record.js';
  * A message while its changes are collected.
  * @typedef {object} Item
  * @property {MessageRecord} record
- * @property {number} position
  * @property {import('./record.js').Content} [content]
  * @property {Map<string, {name: string, emojis: string[]}>} [reactions] By author.
  * @property {MessageRecord} [replyEdit] The last edit that says what the message replies to.
  * @property {boolean} [isEdited]
+ * @property {boolean} [hasReadMarker]
  * @property {Message['retracted']} [retracted]
  * @property {Message['state']} state
  * @property {Message['error']} [error]
+ */
+
+/**
+ * A message without its read state, which also depends on the markers of later messages.
+ * @typedef {{message: Message, hasReadMarker?: boolean, asRead?: Message}} Folded
  */
 
 /**
@@ -34,6 +39,25 @@ export function keyOf({ author, ids, time }) {
  * @returns {Message[]}
  */
 export function fold(records, { hasOlder = false } = {}) {
+    return withReadState([...foldEach(records, hasOlder).values()]);
+}
+
+/** A marker also covers the user's earlier messages. @param {Folded[]} all */
+export function withReadState(all) {
+    const readUpTo = all.map((folded) => folded.hasReadMarker).lastIndexOf(true);
+    return all.map((folded, position) => {
+        const { message } = folded;
+        if (position > readUpTo || !message.isOwn || message.state === 'failed') return message;
+        return (folded.asRead ??= { ...message, state: 'read' });
+    });
+}
+
+/**
+ * @param {readonly MessageRecord[]} records
+ * @param {boolean} hasOlder
+ * @returns {Map<MessageRecord, Folded>} By the record with which each message starts.
+ */
+export function foldEach(records, hasOlder) {
     const unique = withoutCopies(records);
     const index = new Index();
     for (const record of unique) {
@@ -43,7 +67,6 @@ export function fold(records, { hasOlder = false } = {}) {
     }
 
     // After a failover, an archive can have a reaction or marker before its message.
-    let readUpTo = -1;
     for (const record of unique) {
         if (record.kind === 'retraction') retract(index, record);
         if (record.kind === 'reactions') react(index, record);
@@ -51,14 +74,16 @@ export function fold(records, { hasOlder = false } = {}) {
 
         const own = index.sentBy(OWN, record.target);
         if (!own || own.record.unsent) continue;
-        if (record.kind === 'read') readUpTo = Math.max(readUpTo, own.position);
+        if (record.kind === 'read') own.hasReadMarker = true;
         if (record.kind === 'delivered') own.state = 'delivered';
         if (record.kind === 'error' && own.state === 'sent') {
             own.error = record.error;
             if (own.record.ids.id === record.target) own.state = 'failed';
         }
     }
-    return index.items.map((item) => toMessage(item, index, item.position <= readUpTo));
+    return new Map(
+        index.items.map((item) => [item.record, { message: toMessage(item, index), hasReadMarker: item.hasReadMarker }]),
+    );
 }
 
 /** @param {readonly MessageRecord[]} records */
@@ -93,7 +118,7 @@ class Index {
     /** @param {MessageRecord} record @param {Partial<Item>} parts */
     add(record, parts) {
         /** @type {Item} */
-        const item = { record, position: this.items.length, state: 'sent', ...record.unsent, ...parts };
+        const item = { record, state: 'sent', ...record.unsent, ...parts };
         this.items.push(item);
         this.addVersion(item, record);
         return item;
@@ -227,11 +252,11 @@ function summariseReactions({ reactions }) {
 /** @param {Item} item */
 const visibleContent = (item) => (item.retracted ? undefined : item.content);
 
-/** @param {Item} item @param {Index} index @param {boolean} isRead @returns {Message} */
-function toMessage(item, index, isRead) {
+/** @param {Item} item @param {Index} index @returns {Message} */
+function toMessage(item, index) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
-    const { text = '', elements = [], file, unsupported, reply } = visibleContent(item) ?? {};
+    const { text = '', elements = [], mentions = [], file, unsupported, reply } = visibleContent(item) ?? {};
     const original = reply && index.referredToBy(item.replyEdit ?? record, reply.id);
     const isOwn = record.author === OWN;
     return {
@@ -244,6 +269,7 @@ function toMessage(item, index, isRead) {
         text,
         file,
         elements,
+        mentions,
         unsupported,
         retracted,
         error,
@@ -251,6 +277,6 @@ function toMessage(item, index, isRead) {
         replyTo: original ? { ...reply, key: keyOf(original.record), text: visibleContent(original)?.text ?? '' } : reply,
         reactions: retracted ? [] : summariseReactions(item),
         isEdited: Boolean(item.isEdited) && !retracted,
-        state: isOwn && isRead && state !== 'failed' ? 'read' : state,
+        state,
     };
 }

@@ -55,11 +55,13 @@ export class Markers {
         return position !== undefined && Object.values(ids).includes(position);
     }
 
-    /** @param {Message} message */
+    /** Returns whether a marker will be sent. @param {Message} message */
     markRead(message) {
-        if (message.isOwn || this.isAt(message) || this.#marked.get(message.conversation)?.message.key === message.key) return;
+        const isMarked = this.isAt(message) || this.#marked.get(message.conversation)?.message.key === message.key;
+        if (message.isOwn || isMarked) return false;
         this.#marked.set(message.conversation, { message, isSent: false });
         this.#flush.schedule();
+        return true;
     }
 
     /** @param {Connection} connection */

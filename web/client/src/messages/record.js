@@ -4,12 +4,14 @@ import { bare, resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { toPlain } from '../protocol/xml.js';
 import { errorOf, reasonOf } from '../errors.js';
+import { readMentions } from './mentions.js';
 
 /** @import { Message, Reason } from '../../api.js' */
 /** @import { Element } from '../../vendor/xmpp.js' */
 
 /**
- * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'unsupported'> & {reply?: {id: string, text: string}}} Content
+ * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'unsupported'>
+ *     & {reply?: {id: string, text: string}, mentions?: Message['mentions']}} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
  *     | {kind: 'tombstone', retracted: Message['retracted'], retraction?: string}
@@ -151,7 +153,8 @@ function readContent(stanza) {
     if (!body && !file && !(elements.length && stanza.getChild('store', ns.HINTS))) return undefined;
 
     const { text, reply } = splitReply(stanza, body);
-    return { text: file && text.endsWith(url) ? text.slice(0, -url.length).trimEnd() : text, file, reply, elements };
+    const shown = file && text.endsWith(url) ? text.slice(0, -url.length).trimEnd() : text;
+    return { text: shown, file, reply, elements, mentions: readMentions(stanza, body, shown, body.length - text.length) };
 }
 
 /**

@@ -4,7 +4,8 @@ import { ignoreRefusal, reasonOf } from '../errors.js';
 import { reuse, Value } from '../live.js';
 import { Job, serial } from '../tasks.js';
 import { Archive, recordsOf } from './archive.js';
-import { fold } from './fold.js';
+import { laterChanges } from './changes.js';
+import { Folder } from './folder.js';
 
 /** @import * as api from '../../api.js' */
 /** @import { Connection } from '../protocol/connection.js' */
@@ -19,6 +20,9 @@ const CATCH_UP_ROWS_MAX = 500;
 const STEP_MESSAGES = 20;
 const STEP_PAGES_MAX = 20;
 
+/** @returns {{records: MessageRecord[], covered: Set<Row>}} */
+const noChanges = () => ({ records: [], covered: new Set() });
+
 /** @implements {api.Timeline} */
 export class Timeline {
     #state = new Value(/** @type {api.TimelineState} */ ({ messages: [], isLoading: true, hasOlder: false, hasNewer: false }));
@@ -32,10 +36,15 @@ export class Timeline {
     #rows = [];
     /** @type {MessageRecord[]} */
     #live = [];
+    /** What follows a window that does not reach the end, as far as it affects the `covered` rows. */
+    #later = noChanges();
     /** @type {Omit<api.TimelineState, 'messages'>} */
     #window = { isLoading: true, hasOlder: false, hasNewer: false };
+    #folder = new Folder();
     #inTurn = serial();
     #sync;
+    /** Most changes of the outbox do not affect this timeline, and keep these objects. */
+    #unsent;
     #subscriptions;
 
     /** @param {import('../chat.js').Parts} parts @param {string} address @param {string} [around] A stanza-id. */
@@ -45,16 +54,18 @@ export class Timeline {
         this.#address = address;
         this.#around = around;
         this.#sync = new Job(session, (connection) => this.#inTurn(() => this.#synchronise(connection)));
-        // Most changes of the outbox do not affect this timeline, and a long one takes time to fold.
-        const unsent = new Value(outbox.records(address));
+        this.#unsent = new Value(outbox.records(address));
         this.#subscriptions = [
-            session.online.on(() => this.#sync.schedule()),
+            session.online.on(() => {
+                this.#later.covered.clear();
+                this.#sync.schedule();
+            }),
             groups.entered.on((group) => group === address && this.#sync.schedule()),
             feed.arrived.on((arrival) => arrival.record.conversation === address && this.#receive(arrival)),
             feed.deleted.on((deleted) => deleted === address && this.#inTurn(async () => this.#restart())),
             session.storage.refusals.subscribe(() => this.#publish()),
-            outbox.changed.on(() => unsent.set(outbox.records(address))),
-            unsent.subscribe(() => this.#publish()),
+            outbox.changed.on(() => this.#unsent.set(outbox.records(address))),
+            this.#unsent.subscribe(() => this.#publish()),
         ];
         this.#publish();
         this.#sync.schedule();
@@ -79,6 +90,7 @@ export class Timeline {
     #restart() {
         this.#rows = [];
         this.#live = [];
+        this.#later = noChanges();
         this.#around = undefined;
         this.#window = { isLoading: true, hasOlder: false, hasNewer: false };
         this.#publish();
@@ -98,6 +110,7 @@ export class Timeline {
             const archive = await this.#archive(connection);
             if (this.#around) await this.#openAround(archive, this.#around);
             if (!this.#window.hasNewer) await this.#catchUp(archive);
+            await this.#loadChanges(archive);
             this.#window.error = undefined;
         } catch (error) {
             ignoreRefusal(error);
@@ -135,7 +148,12 @@ export class Timeline {
         if (!this.#window[side]) return;
         const archive = await this.#archive(await this.#parts.session.connected());
         await this.#inTurn(async () => {
-            if (this.#window[side]) await this.#extend(archive, side).finally(() => this.#publish());
+            try {
+                if (this.#window[side]) await this.#extend(archive, side);
+                await this.#loadChanges(archive);
+            } finally {
+                this.#publish();
+            }
         });
     }
 
@@ -152,17 +170,32 @@ export class Timeline {
         }
     }
 
+    /** @param {Archive} archive */
+    async #loadChanges(archive) {
+        // Other servers may ignore the filter, and send everything.
+        if (!this.#window.hasNewer || this.#parts.groups.find(this.#address)?.isLocal === false) return;
+        const { records, covered } = this.#later;
+        const rows = this.#rows.filter((row) => !covered.has(row));
+        records.push(...(await laterChanges(archive, recordsOf(rows), this.#rows.at(-1)?.id)));
+        records.sort((one, other) => one.time - other.time);
+        for (const row of rows) covered.add(row);
+    }
+
     #publish() {
         const { feed, outbox } = this.#parts;
         const archived = recordsOf(this.#rows);
         const unarchived = feed.unarchived(this.#address);
-        const unsent = outbox.records(this.#address);
-        // A window that does not reach the end takes only the changes of its own messages.
-        const records = this.#window.hasNewer
-            ? [...archived, ...[...this.#live, ...unarchived, ...unsent].filter((record) => 'target' in record && record.target)]
-            : [...mergeByTime([...archived, ...this.#live], unarchived), ...unsent];
+        const unsent = reuse(this.#unsent.get(), outbox.records(this.#address), (record) => record.ids.id ?? '');
         const { hasOlder, hasNewer, isLoading } = this.#window;
-        const messages = fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
+        const records = hasNewer
+            ? archived.concat(this.#later.records, this.#live, unarchived, unsent)
+            : mergeByTime(archived.concat(this.#live), unarchived).concat(unsent);
+        let messages = this.#folder.fold(records, { hasOlder: hasOlder || hasNewer || isLoading });
+        if (hasNewer) {
+            // A window that does not reach the end takes only the changes of its own messages.
+            const ids = new Set(archived.map((record) => record.ids.stanza));
+            messages = messages.filter((message) => ids.has(message.ids.stanza));
+        }
         this.#state.set({ ...this.#window, messages: reuse(this.get().messages, messages, (message) => message.key) });
     }
 }
@@ -179,5 +212,5 @@ function mergeByTime(archived, others) {
         while (next < others.length && others[next].time < record.time) merged.push(others[next++]);
         merged.push(record);
     }
-    return [...merged, ...others.slice(next)];
+    return merged.concat(others.slice(next));
 }

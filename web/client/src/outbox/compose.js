@@ -1,6 +1,7 @@
 // Builds the stanza for an entry of the outbox.
 
 import { xml } from '../../vendor/xmpp.js';
+import { writeMentions } from '../messages/mentions.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { fromPlain } from '../protocol/xml.js';
@@ -21,7 +22,8 @@ export function compose(entry, isGroup) {
 }
 
 /** @param {Entry} entry @param {boolean} isGroup */
-function payload({ text, url, reply, elements, replaces, retracts, reactions }, isGroup) {
+function payload(entry, isGroup) {
+    const { text, url, reply, elements, replaces, retracts, reactions } = entry;
     if (reactions) {
         const emojis = reactions.emojis.map((emoji) => xml('reaction', {}, emoji));
         return xml('reactions', { xmlns: ns.REACTIONS, id: reactions.id }, emojis);
@@ -42,6 +44,7 @@ function payload({ text, url, reply, elements, replaces, retracts, reactions }, 
         reply && xml('reply', { xmlns: ns.REPLY, id: reply.id, to: reply.to }),
         quotation &&
             xml('fallback', { xmlns: ns.FALLBACK, for: ns.REPLY }, xml('body', { start: 0, end: [...quotation].length })),
+        writeMentions(entry, quotation),
         replaces && xml('replace', { xmlns: ns.CORRECT, id: replaces }),
         !isGroup && [xml('request', { xmlns: ns.RECEIPTS }), xml('markable', { xmlns: ns.MARKERS })],
         xml('active', { xmlns: ns.CHAT_STATES }),

@@ -7,7 +7,7 @@ import { OWN, readPayload } from '../messages/record.js';
 import { compose } from './compose.js';
 import { Sender } from './sender.js';
 
-/** @import { Reason, XmlElement } from '../../api.js' */
+/** @import { Mention, Reason, XmlElement } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
 
 /**
@@ -16,6 +16,7 @@ import { Sender } from './sender.js';
  * @property {string} [url] The uploaded file.
  * @property {{id: string, to?: string, text: string}} [reply]
  * @property {readonly XmlElement[]} [elements]
+ * @property {Mention[]} [mentions]
  * @property {string} [replaces]
  * @property {string} [retracts]
  * @property {{id: string, emojis: string[]}} [reactions]

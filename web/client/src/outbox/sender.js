@@ -6,9 +6,11 @@
 // - Before that check, the session of the attempt has ended or answered, so the stanza cannot arrive later. A tab's new session
 //   replaces its old one, and another tab's session is evicted.
 
+import { xml } from '../../vendor/xmpp.js';
 import { ChatError, errorOf, ignoreRefusal, isPermanent, reasonOf } from '../errors.js';
 import { Archive } from '../messages/archive.js';
 import { OWN } from '../messages/record.js';
+import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
 import { compose } from './compose.js';
 import { upload } from './upload.js';
@@ -118,7 +120,7 @@ export class Sender {
         const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
         await group?.ready(connection);
         const archive = new Archive(connection, groups, entry.to);
-        if (entry.attempt && (await this.#wasStored(archive, entry, entry.attempt))) return;
+        if (entry.attempt && (await this.#wasStored(connection, archive, entry, entry.attempt))) return;
 
         const first = entry.attempt ?? { anchor: await this.#findAnchor(archive), time: Date.now() };
         const attempt = { ...first, id: crypto.randomUUID() };
@@ -162,19 +164,24 @@ export class Sender {
 
     /**
      * The check before a resend. It throws if the archive cannot tell.
+     * @param {Connection} connection
      * @param {Archive} archive
      * @param {Entry} entry
      * @param {Attempt} attempt
      */
-    async #wasStored(archive, entry, { anchor, time }) {
-        const { record, hasAnchor, isReadable } = await lookUp(archive, entry);
+    async #wasStored(connection, archive, entry, { anchor, time }) {
+        const { record, hasAnchor, anchorTime, isReadable } = await lookUp(archive, entry);
         if (record) {
             await this.#finish(entry, record);
             return true;
         }
         const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
-        if (isReadable && isComplete && (await archive.isKept(this.#parts.contacts.has(entry.to)))) return false;
-        throw unconfirmed();
+        if (!isReadable || !isComplete || !(await archive.isKept(this.#parts.contacts.has(entry.to)))) throw unconfirmed();
+
+        // A cluster may have stored only the recipient's copy. A group has only one.
+        const resend = xml('resend', { xmlns: ns.EIDER_RESEND, since: new Date(anchorTime ?? 0).toISOString() });
+        if (!this.#parts.groups.find(entry.to)) await connection.request('set', resend).catch(ignoreRefusal);
+        return false;
     }
 
     /**
@@ -243,7 +250,8 @@ async function lookUp(archive, { id, attempt }) {
     /** @param {import('../messages/archive.js').Row} row */
     const isEntry = ({ record }) => (record?.isGroup || record?.author === OWN) && (record.ids.origin ?? record.ids.id) === id;
     const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(ignoreRefusal);
-    return { record: result?.rows.find(isEntry)?.record, hasAnchor: result?.isFound, isReadable: Boolean(result) };
+    const anchorTime = result?.isFound ? result.rows[0].record?.time : undefined;
+    return { record: result?.rows.find(isEntry)?.record, hasAnchor: result?.isFound, anchorTime, isReadable: Boolean(result) };
 }
 
 const unconfirmed = () => new ChatError('unconfirmed', 'The archive cannot tell whether the message has arrived.');

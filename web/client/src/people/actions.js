@@ -1,18 +1,20 @@
 // What a user can do with people: `chat.people`.
 
 import { xml } from '../../vendor/xmpp.js';
-import { ChatError, ignoreRefusal, logUnexpected } from '../errors.js';
-import { domainOf, normalise, userOf } from '../protocol/address.js';
+import { logUnexpected } from '../errors.js';
+import { normalise } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
+import { Finder } from './finder.js';
+import { invitationLink, mayInvite } from './invitations.js';
 
 /** @import { Parts } from '../chat.js' */
 
 const SHOW = { online: undefined, away: 'away', busy: 'dnd' };
-const SEARCH_FIELDS = ['first', 'last', 'nick'];
 
 /** @param {Parts} parts @returns {import('../../api.js').People} */
 export function peopleActions(parts) {
-    const { session, contacts, profiles } = parts;
+    const { session, contacts, profiles, names } = parts;
+    const finder = new Finder(parts);
     /** @param {string} action @param {string} address @param {import('../../vendor/xmpp.js').Child} [report] */
     async function changeBlock(action, address, report) {
         await session.request('set', xml(action, { xmlns: ns.BLOCKING }, xml('item', { jid: normalise(address) }, report)));
@@ -31,14 +33,20 @@ export function peopleActions(parts) {
             const report = xml('report', { xmlns: ns.REPORTING, reason: `urn:xmpp:reporting:${reason}` }, evidence);
             return changeBlock('block', nickname ? `${conversation}/${nickname}` : conversation, report);
         },
-        find: (words) => find(parts, words),
+        find: (words) => finder.find(words),
+        async names(addresses) {
+            await names.load(addresses);
+            return new Map(addresses.filter((address) => names.of(address)).map((address) => [address, names.of(address) ?? '']));
+        },
+        onProfile: profiles.changed.on,
         profile: async (address) => profiles.get(normalise(address)),
         setProfile: (changes) => profiles.change(session.account, changes),
         setPresence(presence) {
             session.show = SHOW[presence];
             session.sendPresence().catch(logUnexpected);
         },
-        invitationLink: () => invitationLink(parts),
+        mayInvite: () => mayInvite(session),
+        invitationLink: async ({ group } = {}) => invitationLink(session, group && normalise(group)),
     };
 }
 
@@ -62,46 +70,4 @@ async function remove({ session, contacts }, jid) {
     connection.send(xml('presence', { to: jid, type: 'unsubscribed' }));
     await connection.acknowledged();
     contacts.removeRequest(jid);
-}
-
-/**
- * XEP-0055
- * @param {Parts} parts
- * @param {string} text
- */
-async function find({ session, contacts }, text) {
-    const words = text.toLowerCase().split(/\s+/).filter(Boolean);
-    const connection = await session.connected();
-    // The fields of one request must all match, and a word may belong to any of them.
-    const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => xml(field, {}, word)));
-    const results = await Promise.all(
-        fields.map((field) =>
-            connection.request('set', xml('query', { xmlns: ns.SEARCH }, field), domainOf(session.account)).catch(ignoreRefusal),
-        ),
-    );
-
-    const names = new Map(contacts.list.get().map(({ address, name }) => [address, name]));
-    const found = new Set();
-    /** @param {string} address @param {string} [name] */
-    const matches = (address, name = '') => words.every((word) => `${name} ${userOf(address)}`.toLowerCase().includes(word));
-    for (const item of results.flatMap((result) => result?.getChildren('item') ?? [])) {
-        const { jid = '' } = item.attrs;
-        const [first, last, nick] = SEARCH_FIELDS.map((field) => item.getChildText(field) ?? '');
-        if (matches(jid, `${first} ${last} ${nick}`)) found.add(jid);
-        names.set(jid, names.get(jid) || `${first} ${last}`.trim() || nick || undefined);
-    }
-    names.delete(session.account);
-    return [...names]
-        .map(([address, name]) => ({ address, name }))
-        .filter(({ address, name }) => found.has(address) || matches(address, name));
-}
-
-/** XEP-0401 @param {Parts} parts */
-async function invitationLink({ session }) {
-    const command = xml('command', { xmlns: ns.COMMANDS, node: 'urn:xmpp:invite#invite', action: 'execute' });
-    const result = await session.request('set', command, domainOf(session.account));
-    const fields = result?.getChild('x', ns.FORMS)?.getChildren('field');
-    const link = fields?.find(({ attrs }) => attrs.var === 'landing-url')?.getChildText('value');
-    if (!link) throw new ChatError('not-allowed', result?.getChildText('note') ?? 'The server has created no link.');
-    return link;
 }

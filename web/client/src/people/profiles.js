@@ -2,24 +2,45 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, invalid } from '../errors.js';
+import { Signal } from '../live.js';
+import { bare } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
-import { binary } from '../protocol/xml.js';
+import { binary, fromBase64 } from '../protocol/xml.js';
 
 /** @import { Profile } from '../../api.js' */
 /** @import { Element } from '../../vendor/xmpp.js' */
 
 /** SVG can contain scripts. */
 const PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
-const CACHE_MS = 300_000;
+export const CACHE_MS = 300_000;
 
 export class Profiles {
+    /** An address whose profile may have changed. @type {Signal<string>} */
+    changed = new Signal();
     #session;
+    /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
+    #hashes = new Map();
     /** @type {Map<string, {profile: Promise<Profile>, time: number}>} */
     #cache = new Map();
 
     /** @param {import('../session.js').Session} session */
     constructor(session) {
         this.#session = session;
+        this.changed.on((address) => this.#cache.delete(address));
+        session.stanzas.on((stanza) => this.#receive(stanza));
+    }
+
+    /** @param {Element} stanza */
+    #receive(stanza) {
+        const { from = '', type } = stanza.attrs;
+        const address = bare(from);
+        const fromGroup = stanza.getChild('x', ns.MUC_USER);
+        if (type === 'groupchat' && from === address && fromGroup?.getChild('status')) this.changed.emit(address);
+
+        const hash = stanza.getChild('x', ns.VCARD_UPDATE)?.getChild('photo')?.text();
+        if (fromGroup || hash === undefined || hash === (this.#hashes.get(address) ?? '')) return;
+        this.#hashes.set(address, hash);
+        if (this.#cache.has(address)) this.changed.emit(address);
     }
 
     /** @param {string} address */
@@ -51,7 +72,7 @@ export class Profiles {
             ?.getChildElements()
             .filter((old) => !changed.some((field) => old.is(field.name)));
         await this.#session.request('set', xml('vCard', { xmlns: ns.VCARD }, kept, changed), address);
-        this.#cache.delete(address);
+        this.changed.emit(address);
     }
 
     /** @param {string} address */
@@ -66,7 +87,7 @@ function readPicture(photo) {
     const type = photo?.getChildText('TYPE') ?? '';
     if (!PICTURE_TYPE.test(type)) return undefined;
     try {
-        return new Blob([Uint8Array.from(atob(photo?.getChildText('BINVAL') ?? ''), (byte) => byte.charCodeAt(0))], { type });
+        return new Blob([fromBase64(photo?.getChildText('BINVAL') ?? '')], { type });
     } catch {
         return undefined;
     }

@@ -23,14 +23,24 @@ export const binary = (bytes) => Array.from(bytes, (byte) => String.fromCharCode
 /** @param {string | undefined} value */
 export const isTrue = (value) => value === 'true' || value === '1';
 
-/** XEP-0004. Fields without a value are left out. @param {Record<string, string | undefined>} fields */
+/** @param {string} text */
+export const fromBase64 = (text) => Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0));
+
+/** The value of a field in an element's form. @param {Element | undefined} parent @param {string} name */
+export function fieldOf(parent, name) {
+    const fields = parent?.getChild('x', ns.FORMS)?.getChildren('field');
+    return fields?.find(({ attrs }) => attrs.var === name)?.getChildText('value');
+}
+
+/** @param {string | string[]} values */
+const valuesOf = (values) => [values].flat().map((value) => xml('value', {}, value));
+
+/** XEP-0004. Fields without a value are left out. @param {Record<string, string | string[] | undefined>} fields */
 export function form(fields) {
     return xml(
         'x',
         { xmlns: ns.FORMS, type: 'submit' },
-        Object.entries(fields).map(
-            ([name, value]) => value !== undefined && xml('field', { var: name }, xml('value', {}, value)),
-        ),
+        Object.entries(fields).map(([name, value]) => value !== undefined && xml('field', { var: name }, valuesOf(value))),
     );
 }
 

@@ -1,0 +1,57 @@
+// The names of many people, without their vCards.
+
+import { xml } from '../../vendor/xmpp.js';
+import { ignoreRefusal } from '../errors.js';
+import { bare } from '../protocol/address.js';
+import * as ns from '../protocol/ns.js';
+import { serial } from '../tasks.js';
+import { CACHE_MS } from './profiles.js';
+
+const PEOPLE_PER_REQUEST = 100;
+
+export class Names {
+    #session;
+    #contacts;
+    /** @type {Map<string, {name?: string, time: number}>} */
+    #cache = new Map();
+    /** A caller often wants the names that the previous one is loading. */
+    #inTurn = serial();
+
+    /** @param {Pick<import('../chat.js').Parts, 'session' | 'contacts' | 'profiles'>} parts */
+    constructor({ session, contacts, profiles }) {
+        this.#session = session;
+        this.#contacts = contacts;
+        profiles.changed.on((address) => {
+            const cached = this.#cache.get(address);
+            if (cached) cached.time = 0;
+        });
+    }
+
+    /** The name that is known now. @param {string} address */
+    of(address) {
+        return this.#contacts.items.get(address)?.attrs.name || this.#cache.get(address)?.name;
+    }
+
+    /** @param {readonly string[]} addresses */
+    load(addresses) {
+        return this.#inTurn(async () => {
+            const missing = [...new Set(addresses)].filter((address) => this.#isMissing(address));
+            while (missing.length > 0) await this.#request(missing.splice(0, PEOPLE_PER_REQUEST));
+        });
+    }
+
+    /** @param {string} address */
+    #isMissing(address) {
+        if (!address || address !== bare(address) || this.#contacts.items.get(address)?.attrs.name) return false;
+        const cached = this.#cache.get(address);
+        return !cached || (Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection));
+    }
+
+    /** @param {string[]} addresses */
+    async #request(addresses) {
+        const items = addresses.map((jid) => xml('item', { jid }));
+        const result = await this.#session.request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items)).catch(ignoreRefusal);
+        const names = new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs.name]));
+        for (const address of addresses) this.#cache.set(address, { name: names.get(address), time: Date.now() });
+    }
+}
