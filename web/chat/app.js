@@ -14,7 +14,7 @@ import { client, session, summaryOf, useWhenOnline } from './state/session.js';
 import { texts } from './texts/texts.js';
 import { classes, Placeholder } from './ui/basics.js';
 import { Overlays } from './ui/overlays.js';
-import { html, useErrorBoundary, useLayoutEffect } from './vendor/preact.js';
+import { html, useErrorBoundary, useLayoutEffect, useRef } from './vendor/preact.js';
 
 export function App() {
     const current = useLive(session);
@@ -43,12 +43,16 @@ function Messenger() {
     useWhenOnline(loadInvitationRight);
     useWhenOnline(subscribeToPush);
     useEvent(window, 'online', client().reconnect);
+    useEvent(window, 'offline', client().reconnect);
     useEvent(document, 'visibilitychange', () => document.hidden || client().reconnect());
     useEvent(window, 'beforeunload', (event) => {
         if (!session.get()?.isTrusted && client().unsent.get().length > 0) event.preventDefault();
     });
 
-    const summary = conversations && address && summaryOf(address);
+    // A chat waits for its unread count. Without a connection, it can still show its draft and waiting messages.
+    const wasOffline = useRef(false);
+    if (useLive(client().status).state === 'offline') wasOffline.current = true;
+    const summary = (conversations || wasOffline.current) && address && summaryOf(address);
     return html`
         <main class=${classes('messenger', { 'has-chat': summary })}>
             <h1 class="unseen">${texts.title}</h1>

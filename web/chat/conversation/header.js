@@ -24,7 +24,7 @@ function useSubtitle({ address, isGroup, left }) {
     const typing = useLive(client().conversation(address).typing);
     const members = useLive(membersOf(address));
     const contact = useLive(client().people.contacts).find((one) => one.address === address);
-    if (typing.length > 0) return typingText(typing, isGroup);
+    if (typing.length > 0) return typingText(typing, { address, isGroup });
     if (isGroup) {
         const others = members.filter((member) => !isSelf(member));
         if (left || others.length === 0) return texts.group;

@@ -50,12 +50,11 @@ async function findOriginal(timeline, reply) {
  * @param {() => void} props.onShowNewest
  */
 export function MessageHistory({ summary, timeline, scroller, around, onIntent, onShowNewest }) {
-    const state = useLive(timeline);
     const redraw = useRedraw();
-    const firstUnread = useFirstUnread(timeline, around || summary.markedUnread ? 0 : summary.unread);
+    const { state, firstUnread } = useFirstUnread(timeline, around || summary.markedUnread ? 0 : summary.unread);
     useMemo(() => firstUnread && scroller.goTo(firstUnread, false), [firstUnread]);
     useMemo(() => around && scroller.goTo(nearestKey(state.messages, around), true), [state.isLoading]);
-    const paging = usePaging(timeline, scroller);
+    const paging = usePaging(timeline, state, scroller);
     useReadMarker(summary, state, scroller.isAtEnd);
 
     const onShowOriginal = useMemo(

@@ -4,12 +4,11 @@ import { useRedraw } from '../state/live.js';
 import { useWhenOnline } from '../state/session.js';
 import { useLayoutEffect, useState } from '../vendor/preact.js';
 
-/** @import { Timeline } from '../../client/api.js' */
+/** @import { Timeline, TimelineState } from '../../client/api.js' */
 /** @import { Scroller } from './scroller.js' */
 
-/** @param {Timeline} timeline @param {Scroller} scroller */
-export function usePaging(timeline, scroller) {
-    const state = timeline.get();
+/** @param {Timeline} timeline @param {TimelineState} state @param {Scroller} scroller */
+export function usePaging(timeline, state, scroller) {
     const { start, end } = scroller.beforeDrawing(state);
     const { isAtEnd } = scroller;
     const [progress, setProgress] = useState(/** @type {'idle' | 'loading' | 'failed'} */ ('idle'));

@@ -4,12 +4,12 @@ import { Composer } from '../composer/composer.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { loadMembers, membersOf } from '../state/members.js';
 import { useName } from '../state/profiles.js';
-import { openChat } from '../state/route.js';
+import { openChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { ConnectionNotice } from '../ui/connection.js';
 import { attempt } from '../ui/toast.js';
-import { html, useEffect, useMemo, useState } from '../vendor/preact.js';
+import { html, useEffect, useLayoutEffect, useMemo, useRef, useState } from '../vendor/preact.js';
 import { ChatHeader } from './header.js';
 import { MessageHistory } from './history.js';
 import { Announcer } from './reading.js';
@@ -29,6 +29,19 @@ function useMembers({ address, isGroup, left, latest }) {
     }, [isGroup, left, state, isKnown ? undefined : latest?.nickname]);
 }
 
+/** On a phone the list disappears, so a screen reader would lose its place. */
+function useFocusWhileOpen() {
+    const element = useRef(/** @type {HTMLElement | null} */ (null));
+    const opener = useRef(document.activeElement).current;
+    useLayoutEffect(() => {
+        if (!element.current?.contains(document.activeElement)) element.current?.focus();
+        return () => {
+            if (!route.get().address && opener instanceof HTMLButtonElement) opener.focus({ preventScroll: true });
+        };
+    }, []);
+    return element;
+}
+
 /** @param {{summary: ConversationSummary, around?: Message}} props */
 export function ChatPane({ summary, around }) {
     const { address, left } = summary;
@@ -37,6 +50,7 @@ export function ChatPane({ summary, around }) {
     const [intent, setIntent] = useState(/** @type {Intent | undefined} */ (undefined));
     const isBlocked = useLive(client().people.blocked).includes(address);
     const redraw = useRedraw();
+    const element = useFocusWhileOpen();
     useMembers(summary);
 
     function showNewest() {
@@ -48,7 +62,7 @@ export function ChatPane({ summary, around }) {
 
     const shared = { summary, timeline, onIntent: setIntent, onShowNewest: showNewest };
     return html`
-        <section class="chat" aria-label=${useName(address, summary.name)}>
+        <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)}>
             <${ChatHeader} summary=${summary} />
             <${ConnectionNotice} />
             <${MessageHistory} key=${timeline} scroller=${scroller} around=${around} ...${shared} />

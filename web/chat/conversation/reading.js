@@ -2,32 +2,42 @@
 
 import { previewOf } from '../messages/preview.js';
 import { closeNotifications } from '../notifications/push.js';
-import { useEvent } from '../state/live.js';
+import { useEvent, useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 
 /** @import { ConversationSummary, Message, Timeline, TimelineState } from '../../client/api.js' */
 
+/** @type {TimelineState} */
+const LOADING = { messages: [], isLoading: true, hasOlder: false, hasNewer: false };
+
 /**
- * Returns the key of the first message that was unread when the chat was opened. It loads older pages to find it.
+ * Finds the first message that was unread when the chat was opened. The history counts as loading until it reaches that far.
  * @param {Timeline} timeline
  * @param {number} unread
  */
 export function useFirstUnread(timeline, unread) {
-    const { messages, isLoading, hasOlder } = timeline.get();
+    const state = useLive(timeline);
+    const { messages, isLoading, hasOlder } = state;
+    const [hasFailed, setFailed] = useState(false);
+    const canLoad = useLive(client().status).state === 'online' && hasOlder && !hasFailed;
     const search = useRef({ count: unread, key: '' }).current;
     if (search.count > 0 && !isLoading) {
         const incoming = messages.filter(({ isOwn }) => !isOwn);
-        if (incoming.length >= search.count || !hasOlder) {
+        if (incoming.length >= search.count || !canLoad) {
             search.key = incoming.slice(-search.count)[0]?.key ?? '';
             search.count = 0;
         }
     }
     useLayoutEffect(() => {
-        if (search.count > 0 && hasOlder) timeline.loadOlder().catch(console.warn);
-    }, [messages]);
-    return search.key;
+        if (search.count > 0 && hasOlder)
+            timeline.loadOlder().then(
+                () => setFailed(timeline.get() === state),
+                () => setFailed(true),
+            );
+    }, [state]);
+    return { firstUnread: search.key, state: search.count > 0 ? LOADING : state };
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { DeliveryState, Preview, typingText } from '../messages/preview.js';
 import { useLive } from '../state/live.js';
-import { authorOf } from '../state/members.js';
+import { authorOf, membersOf } from '../state/members.js';
 import { useName } from '../state/profiles.js';
 import { openChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
@@ -70,9 +70,10 @@ function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
     const conversation = client().conversation(address);
     const typing = useLive(conversation.typing);
     const draft = useLive(conversation.draft);
+    useLive(membersOf(address));
     if (left) return texts.notMember;
     if (typing.length > 0)
-        return html`<em>${typingText(typing, isGroup)}</em>`;
+        return html`<em>${typingText(typing, { address, isGroup })}</em>`;
     if (draft && !isOpen)
         return html`
             <em>${texts.draft}</em>

@@ -82,9 +82,8 @@ function Chats() {
             <${ChatList} chats=${archived} label=${texts.archived} />
         `;
     }
-    const chats = conversations.filter(
-        (summary) => !summary.archived && !invitations.some(({ group }) => group === summary.address),
-    );
+    const invitedTo = invitations.map(({ group }) => group);
+    const chats = conversations.filter((summary) => !summary.archived && !(summary.left && invitedTo.includes(summary.address)));
     return html`
         ${archived.length > 0 && html`
             <${ActionRow}

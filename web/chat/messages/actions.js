@@ -17,8 +17,8 @@ import { QuickReactions, showReactions } from './reactions.js';
 /** @typedef {{kind: 'reply' | 'edit', message: Message}} Intent What the composer's text is for, if not a new message. */
 
 /** @param {Message} message */
-export function isEditable({ isOwn, retracted, unsupported, state, file }) {
-    return isOwn && !retracted && !unsupported && state !== 'failed' && (!file || Boolean(file.url));
+export function isEditable({ isOwn, retracted, unsupported, state, file, text }) {
+    return isOwn && !retracted && !unsupported && state !== 'failed' && (!file || Boolean(file.url && text));
 }
 
 /** Whether a reply or a reaction can refer to it. @param {Message} message @param {boolean} isGroup */
@@ -63,7 +63,7 @@ export function showMessageMenu(event, message, onIntent) {
     /** @type {MenuItem[]} */
     const items = [
         mayAnswer && { icon: 'Reply', label: texts.reply, run: () => onIntent({ kind: 'reply', message }) },
-        message.reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(message, isGroup) },
+        message.reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(message) },
         text !== '' && { icon: 'Copy', label: texts.copy, run: () => copyText(text) },
         !left && isEditable(message) && { icon: 'Pencil', label: texts.edit, run: () => onIntent({ kind: 'edit', message }) },
         isGroup && !isOwn && author !== '' && { icon: 'MessageCircle', label: texts.writePrivately, run: () => openChat(author) },

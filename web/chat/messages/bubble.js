@@ -58,7 +58,7 @@ export function Bubble({ message, original, isGroup, isFirst, isTabStop, onInten
                     <${Content} message=${message} />
                     <${Stamp} message=${message} />
                 </div>
-                <${Reactions} message=${message} isGroup=${isGroup} />
+                <${Reactions} message=${message} />
                 ${error && html`<${Failure} message=${message} />`}
             </div>
             ${!retracted && html`

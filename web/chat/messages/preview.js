@@ -1,5 +1,6 @@
 // The short form of a message, for the list, quotations and notifications.
 
+import { nameInGroup } from '../state/members.js';
 import { fill, texts } from '../texts/texts.js';
 import { Icon } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
@@ -50,8 +51,8 @@ export function DeliveryState({ state }) {
     return html`<span class="state ${state}"><${Icon} name=${icon} label=${texts[label]} /></span>`;
 }
 
-/** @param {readonly string[]} names @param {boolean} isGroup */
-export function typingText(names, isGroup) {
+/** @param {readonly string[]} names @param {{address: string, isGroup: boolean}} chat */
+export function typingText(names, { address, isGroup }) {
     if (!isGroup) return texts.typing;
-    return names.length > 1 ? texts.severalTyping : fill(texts.nameTyping, { name: names[0] });
+    return names.length > 1 ? texts.severalTyping : fill(texts.nameTyping, { name: nameInGroup(address, names[0]) });
 }

@@ -1,7 +1,8 @@
 // Reactions: the choice in a message's menu, and the counts below its bubble.
 
+import { nameInGroup } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
-import { client } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { IconButton } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
@@ -46,8 +47,8 @@ export function QuickReactions({ message, close }) {
     `;
 }
 
-/** @param {{message: Message, isGroup: boolean}} props */
-export function Reactions({ message, isGroup }) {
+/** @param {{message: Message}} props */
+export function Reactions({ message }) {
     if (message.reactions.length === 0) return null;
     return html`
         <div class="reactions">
@@ -55,10 +56,10 @@ export function Reactions({ message, isGroup }) {
                 <button
                     key=${emoji}
                     aria-pressed=${isOwn}
-                    title=${namesOf(senders, isGroup)}
+                    title=${namesOf(senders, message.conversation)}
                     onClick=${() => toggle(message, emoji)}
                 >
-                    ${emoji}
+                    <span>${emoji}</span>
                     <small>${senders.length}</small>
                 </button>
             `)}
@@ -66,18 +67,19 @@ export function Reactions({ message, isGroup }) {
     `;
 }
 
-/** @param {readonly string[]} senders @param {boolean} isGroup */
-function namesOf(senders, isGroup) {
-    return senders.map((sender) => (isGroup ? sender : nameOf(sender))).join(', ');
+/** @param {readonly string[]} senders @param {string} conversation */
+function namesOf(senders, conversation) {
+    const { isGroup } = summaryOf(conversation);
+    return senders.map((sender) => (isGroup ? nameInGroup(conversation, sender) : nameOf(sender))).join(', ');
 }
 
-/** @param {Message} message @param {boolean} isGroup */
-export function showReactions({ reactions }, isGroup) {
+/** @param {Message} message */
+export function showReactions({ reactions, conversation }) {
     const rows = reactions.map(
         ({ emoji, senders }) => html`
             <li class="row">
                 ${emoji}
-                <bdi>${namesOf(senders, isGroup)}</bdi>
+                <bdi>${namesOf(senders, conversation)}</bdi>
             </li>
         `,
     );

@@ -60,10 +60,10 @@ async function removeClassicRegistration() {
     localStorage.removeItem('eiderPushNode');
 }
 
-/** @param {string} [tag] The address of a chat. Without it, all notifications are closed. */
-export async function closeNotifications(tag) {
+/** @param {string} [chat] Without it, all notifications are closed. */
+export async function closeNotifications(chat) {
     const shown = await (await workerReady)?.getNotifications?.();
-    shown?.filter(({ data }) => !tag || data?.jid === tag).forEach((notification) => notification.close());
+    shown?.filter(({ data }) => !chat || data?.jid === chat).forEach((notification) => notification.close());
 }
 
 export async function unsubscribeFromPush() {

@@ -31,8 +31,14 @@ export const isModerator = (member) => member?.role === 'owner' || member?.role 
 export function authorOf({ conversation, sender, nickname, isOwn }) {
     if (isOwn) return { name: texts.you, address: client().address };
     if (!nickname) return { name: nameOf(conversation, summaryOf(conversation).name), address: conversation };
-    if (!sender || !isLocal(conversation)) return { name: nickname };
+    if (!sender || !isLocal(conversation)) return { name: nameInGroup(conversation, nickname) };
 
     const members = membersOf(conversation).get();
     return { name: members.find(({ address }) => address === sender)?.name || nickname, address: sender };
+}
+
+/** Previews, reactions and typing notices have only a nickname. @param {string} group @param {string} nickname */
+export function nameInGroup(group, nickname) {
+    const members = isLocal(group) && !summaryOf(group).isPublic ? membersOf(group).get() : [];
+    return members.find((member) => member.nickname === nickname)?.name || nickname;
 }
