@@ -275,6 +275,21 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => bert.summary(group).isPublic, true);
   });
 
+  test("a direct invitation is a chat's latest message, and can be read", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = "party@conference.localhost";
+    await plainSession(server, anna.address, (exchange) =>
+      exchange([
+        `<message id='i' to='${bert.address}'><x xmlns='jabber:x:conference' jid='${group}'/></message>`,
+        "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+    const laptop = await deviceOf(t, bert);
+    await equals(() => [laptop.summary(anna).latest.invitesTo, laptop.summary(anna).unread], [group, 1]);
+    bert.with(anna).markRead(await bert.sees(anna, ""));
+    await equals(() => laptop.summary(anna).unread, 0);
+  });
+
   test("an empty group stays archived until its first message", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = await anna.chat.groups.create({ name: "Later" });

@@ -283,3 +283,14 @@ test("malformed and overlapping mentions are left out", () => {
   const [{ mentions }] = folded(bert(1, body("abcdef") + all.map((one) => mention(...one)).join("")));
   assert.deepEqual(mentions, [{ address: "a@b", start: 0, end: 3 }]);
 });
+
+test("what the server counts as unread is a message, even without a text", () => {
+  const contents = [
+    "<body/>",
+    "<file-sharing xmlns='urn:xmpp:sfs:0'/>",
+    "<openpgp xmlns='urn:xmpp:openpgp:0'/>",
+    "<invite xmlns='urn:xmpp:call-invites:0'/>",
+  ];
+  const kinds = folded(...contents.map((content, id) => bert(id, content))).map(({ unsupported }) => unsupported);
+  assert.deepEqual(kinds, [undefined, undefined, "encrypted", "call"]);
+});

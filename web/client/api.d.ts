@@ -197,6 +197,8 @@ export interface Message {
     elements: readonly XmlElement[];
     isEdited: boolean;
     retracted?: { by: 'sender' | 'moderator'; reason?: string };
+    /** The group to which this message invites. Its text can be empty. */
+    invitesTo?: string;
     /** Content that the library cannot show. */
     unsupported?: 'encrypted' | 'call';
     /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */

@@ -54,9 +54,10 @@ export async function readInbox(connection, groups) {
             seen.add(after);
             // The list also has the groups of the server's other hosts.
             const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
+            const isInvitation = message?.attrs.from === after && message.getChild('x', ns.MUC_USER)?.getChild('invite');
             if (message?.attrs.type === 'groupchat') groups.get(after);
             // An invitation or a private message makes a remote group look like a chat.
-            else if (groups.find(after) || message?.getChild('x', ns.MUC_USER)?.getChild('invite')) continue;
+            else if (groups.find(after) || isInvitation) continue;
             const { record } = readRow(result, groups);
             entries.set(after, {
                 ...readFlags(state),

@@ -256,7 +256,7 @@ const visibleContent = (item) => (item.retracted ? undefined : item.content);
 function toMessage(item, index) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
-    const { text = '', elements = [], mentions = [], file, unsupported, reply } = visibleContent(item) ?? {};
+    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, reply } = visibleContent(item) ?? {};
     const original = reply && index.referredToBy(item.replyEdit ?? record, reply.id);
     const isOwn = record.author === OWN;
     return {
@@ -270,6 +270,7 @@ function toMessage(item, index) {
         file,
         elements,
         mentions,
+        invitesTo,
         unsupported,
         retracted,
         error,

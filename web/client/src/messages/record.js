@@ -10,7 +10,7 @@ import { readMentions } from './mentions.js';
 /** @import { Element } from '../../vendor/xmpp.js' */
 
 /**
- * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'unsupported'>
+ * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'invitesTo' | 'unsupported'>
  *     & {reply?: {id: string, text: string}, mentions?: Message['mentions']}} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
@@ -133,16 +133,28 @@ export function readPayload(stanza) {
     const read = stanza.getChild('displayed', ns.MARKERS)?.attrs.id;
     if (read) return { kind: 'read', target: read };
     const delivered = stanza.getChild('received', ns.RECEIPTS)?.attrs.id;
-    return delivered ? { kind: 'delivered', target: delivered } : { kind: 'other' };
+    if (delivered) return { kind: 'delivered', target: delivered };
+
+    // The server counts these as unread, so the user must be able to read them.
+    const isCounted = stanza.getChild('body') || stanza.getChild('file-sharing', ns.FILE_SHARING);
+    return isCounted ? { kind: 'message', content: { text: '', elements: [] } } : { kind: 'other' };
 }
 
 /** @param {Element} stanza @returns {Content | undefined} */
 function readContent(stanza) {
     const body = stanza.getChildText('body') ?? '';
-    if (stanza.getChild('encrypted')?.getChild('payload') || (body && stanza.getChild('encryption', ns.ENCRYPTION))) {
+    const isOpenPgp = stanza.getChild('openpgp', ns.OPENPGP) || stanza.getChild('x', ns.OPENPGP_OLD);
+    if (
+        isOpenPgp ||
+        stanza.getChild('encrypted')?.getChild('payload') ||
+        (body && stanza.getChild('encryption', ns.ENCRYPTION))
+    ) {
         return { text: '', elements: [], unsupported: 'encrypted' };
     }
-    if (stanza.getChild('propose', ns.CALLS)) return { text: '', elements: [], unsupported: 'call' };
+    const isCall = stanza.getChild('propose', ns.CALLS) || stanza.getChild('invite', ns.CALL_INVITES);
+    if (isCall) return { text: '', elements: [], unsupported: 'call' };
+    const { jid, reason = '' } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
+    if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
 
     const elements = stanza
         .getChildElements()
