@@ -290,6 +290,24 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => laptop.summary(anna).unread, 0);
   });
 
+  test("the default nickname is the user's name only in a private group, and only if it is valid", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const user = anna.address.split("@")[0];
+    const nicknameIn = async (group) => (await anna.say(group, "hello")).nickname;
+    for (const [name, nickname] of [
+      ["\u200b", user],
+      ["ä".repeat(600), user],
+      ["Anna Müller", "Anna Müller"],
+    ]) {
+      await anna.chat.people.setProfile({ name });
+      assert.equal(await nicknameIn(await anna.chat.groups.create({ name: "Family" })), nickname);
+    }
+    const open = "market@conference.localhost";
+    await server.command("room", "create", open, "--owner", anna.address);
+    await anna.chat.groups.join(open);
+    assert.equal(await nicknameIn(open), user);
+  });
+
   test("an empty group stays archived until its first message", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = await anna.chat.groups.create({ name: "Later" });

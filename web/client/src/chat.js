@@ -42,9 +42,10 @@ import { Session } from './session.js';
 /** @type {typeof api.createChat} */
 export function createChat(options) {
     const session = new Session(checkOptions(options));
-    const groups = new Groups(session);
+    const profiles = new Profiles(session);
+    const groups = new Groups(session, profiles);
     const feed = new Feed(session, groups);
-    const base = { session, groups, feed, contacts: new Contacts(session), profiles: new Profiles(session) };
+    const base = { session, groups, feed, contacts: new Contacts(session), profiles };
     const markers = new Markers(base);
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };

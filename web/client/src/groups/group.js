@@ -14,6 +14,7 @@ import { Job } from '../tasks.js';
 
 const SELF_PING_MS = 60_000;
 const NICKNAME_ATTEMPTS = 5;
+const INVALID_NICKNAME = ['jid-malformed', 'not-acceptable'];
 const STATUS = { self: '110', renamed: '303', shutdown: '332', technical: '333' };
 
 /** @param {Element} presence */
@@ -121,23 +122,31 @@ export class Group {
      * Joins, which creates the group if it does not exist.
      * @param {Connection} connection
      * @param {{nickname?: string, password?: string}} [options]
+     * @returns {Promise<void>}
      */
     async join(connection, { nickname, password } = {}) {
-        const wanted = nickname || this.bookmark?.getChildText('nick') || this.nickname || userOf(connection.account);
+        const chosen = nickname || this.bookmark?.getChildText('nick') || this.nickname;
+        const user = userOf(connection.account);
+        // Strangers need not learn the user's real name.
+        const wanted = chosen || (this.isLocal && !this.isPublic && (await this.#groups.ownName())) || user;
         const secret = password ?? this.bookmark?.getChildText('password');
         this.occupants.clear();
         for (let attempt = 1; ; attempt++) {
             const history = this.hasArchive && xml('history', { maxstanzas: 0 });
             const request = xml('x', { xmlns: ns.MUC }, history, secret && xml('password', {}, secret));
-            connection.send(xml('presence', { to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ''}` }, request));
+            // The error for an invalid address does not come from the group.
+            const id = crypto.randomUUID();
+            connection.send(xml('presence', { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ''}` }, request));
             const answer = await connection.next(
                 (stanza) =>
                     stanza.is('presence') &&
-                    bare(stanza.attrs.from ?? '') === this.address &&
+                    (bare(stanza.attrs.from ?? '') === this.address || stanza.attrs.id === id) &&
                     (stanza.attrs.type === 'error' || (!stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))),
             );
             if (!answer.attrs.type) break;
             const error = errorOf(answer.getChild('error'));
+            const isUnusableName = !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
+            if (isUnusableName) return this.join(connection, { nickname: user, password });
             if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
         }
         this.#joined = connection;

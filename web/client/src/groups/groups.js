@@ -27,8 +27,9 @@ export class Groups {
     #groups = new Map();
     #session;
 
-    /** @param {import('../session.js').Session} session */
-    constructor(session) {
+    /** @param {import('../session.js').Session} session @param {import('../people/profiles.js').Profiles} profiles */
+    constructor(session, profiles) {
+        this.ownName = async () => (await profiles.get(session.account)).name?.trim();
         this.account = session.account;
         this.#session = session;
         session.loaders.push((connection) => this.#load(connection));
