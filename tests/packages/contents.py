@@ -42,13 +42,13 @@ def check_files(modes: dict[str, str], zsh: str) -> None:
 def check_notices(licences: str, sbom: str) -> None:
     components = json.loads(sbom)["components"]
     versions = {component["name"]: component.get("version") for component in components}
-    for name in ("tokio", "sqlite", "aws-lc", "converse.js", "glibc", "rust-std"):
+    for name in ("tokio", "sqlite", "aws-lc", "preact", "@xmpp/xml", "converse.js", "glibc", "rust-std"):
         assert re.match(r"\d+\.\d+", versions[name]), name
     assert "strophe.js" in versions
     crates = {component["name"] for component in components if component["purl"].startswith("pkg:cargo/")}
     missing = {*crates, "eider", "converse.js", "glibc", "libgcc", "rust-std"} - set(re.findall(r"Applies to: (\S+)", licences))
     assert not missing, f"no licence text for {missing}"
-    for text in ("Tokio Contributors", "GNU LESSER GENERAL PUBLIC LICENSE", "Mozilla Public License", "JC Brand"):
+    for text in ("Tokio Contributors", "GNU LESSER GENERAL PUBLIC LICENSE", "Mozilla Public License", "JC Brand", "Jason Miller"):
         assert text in licences, text
 
 
