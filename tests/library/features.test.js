@@ -308,6 +308,28 @@ describe("the API", { concurrency: 3 }, () => {
     assert.equal(await nicknameIn(open), user);
   });
 
+  test("the removal of an absent member is reported", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const absent = await server.addUser("absent");
+    const { groups } = anna.chat;
+    let count;
+    groups.onMembers((group) =>
+      groups.members(group).then(
+        ({ length }) => (count = length),
+        () => {},
+      ),
+    );
+    const group = await groups.create({ name: "Family" });
+    await equals(() => count, 1);
+    for (const [role, expected] of [
+      ["member", 2],
+      ["none", 1],
+    ]) {
+      await groups.setRole(group, absent, role);
+      await equals(() => count, expected);
+    }
+  });
+
   test("an empty group stays archived until its first message", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = await anna.chat.groups.create({ name: "Later" });

@@ -278,6 +278,8 @@ export interface Groups {
     setProfile(group: string, changes: Profile): Promise<void>;
     /** One entry for each person. */
     members(group: string): Promise<Member[]>;
+    /** Reports that `members` has changed for a group that this client has joined, at most once a second. */
+    onMembers(listener: (group: string) => void): () => void;
     /** `none` removes a person from a private group. */
     setRole(group: string, address: string, role: Role): Promise<void>;
     /** Decides whether somebody who is present may write. */

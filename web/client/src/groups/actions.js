@@ -35,6 +35,7 @@ export class GroupActions {
         this.#groups = groups;
         this.#profiles = profiles;
         this.#names = names;
+        this.onMembers = groups.membersChanged.on;
         this.invitations = derive(session.storage.invitations, (all) =>
             all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
         );

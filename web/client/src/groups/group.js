@@ -13,6 +13,7 @@ import { Job } from '../tasks.js';
 /** @import { Connection } from '../protocol/connection.js' */
 
 const SELF_PING_MS = 60_000;
+const MEMBERS_BURST_MS = 1000;
 const NICKNAME_ATTEMPTS = 5;
 const INVALID_NICKNAME = ['jid-malformed', 'not-acceptable'];
 const STATUS = { self: '110', renamed: '303', shutdown: '332', technical: '333' };
@@ -43,6 +44,7 @@ export class Group {
     #session;
     #groups;
     #stay;
+    #reportMembers;
     /** Addresses by occupant id (XEP-0421). @type {Map<string, string>} */
     #addresses = new Map();
     /** @type {{connection: Connection, done: Promise<void>} | undefined} */
@@ -56,6 +58,7 @@ export class Group {
         this.#session = session;
         this.#groups = groups;
         this.#stay = new Job(session, (connection) => this.#stayIn(connection));
+        this.#reportMembers = new Job(session, async () => groups.membersChanged.emit(address));
     }
 
     get isLocal() {
@@ -94,6 +97,10 @@ export class Group {
             this.#joined?.send(xml('presence', { to: `${this.address}/${this.nickname}`, type: 'unavailable' }));
             this.#forgetSession();
         }
+    }
+
+    noteMembers() {
+        this.#reportMembers.schedule(MEMBERS_BURST_MS);
     }
 
     rejoin() {
@@ -167,8 +174,11 @@ export class Group {
         const occupantId = this.#occupantId(presence);
         if (occupantId && address) this.#addresses.set(occupantId, address);
 
+        const isMuted = role === 'visitor';
+        const known = this.occupants.get(nickname);
+        if (type || known?.affiliation !== affiliation || known?.isMuted !== isMuted) this.noteMembers();
         if (!type) {
-            this.occupants.set(nickname, { address, affiliation, isMuted: role === 'visitor' });
+            this.occupants.set(nickname, { address, affiliation, isMuted });
             if (isOwn) this.nickname = nickname;
             return;
         }

@@ -23,6 +23,8 @@ export class Groups {
     entered = new Signal();
     /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
     cleared = new Signal();
+    /** @type {Signal<string>} */
+    membersChanged = new Signal();
     /** @type {Map<string, Group>} */
     #groups = new Map();
     #session;
@@ -116,6 +118,8 @@ export class Groups {
     #receiveNotice(stanza) {
         const group = this.find(stanza.attrs.from ?? '');
         if (!group) return;
+        if (stanza.getChild('x', ns.MUC_USER)?.getChild('item')) group.noteMembers();
+
         const change = eventOf(stanza, ns.MUCSUB_SUBSCRIBERS)?.getChild('item')?.getChildElements()[0];
         if (change?.attrs.jid === this.account) {
             group.isSubscribed = change.is('subscribe');

@@ -21,7 +21,7 @@ export class Finder {
     /** @param {import('../chat.js').Parts} parts */
     constructor(parts) {
         this.#parts = parts;
-        parts.groups.changed.on(() => (this.#members = undefined));
+        for (const { on } of [parts.groups.changed, parts.groups.membersChanged]) on(() => (this.#members = undefined));
     }
 
     /** @param {string} text */
