@@ -2,10 +2,12 @@
 
 import { register } from '../../client/index.js';
 import { useLive } from '../state/live.js';
+import { client } from '../state/session.js';
 import { serverSettings, SOCKET_URL } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { IconButton } from '../ui/basics.js';
-import { Field, Form } from '../ui/form.js';
+import { Field, Form, NameField } from '../ui/form.js';
+import { attempt } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
 import { solveCaptcha } from './captcha.js';
 import { chooseTrust, endedLogin, logIn, wantsTrust } from './login.js';
@@ -36,10 +38,11 @@ export function LoginPage() {
     const { domain, registration, sign_in: provider } = serverSettings;
 
     /** @param {Record<string, string>} values */
-    async function submit({ username, password }) {
+    async function submit({ name, username, password }) {
         const address = username.includes('@') ? username.trim() : `${username.trim()}@${domain}`;
         if (isNew) await register({ url: SOCKET_URL, address, password, solveCaptcha });
         await logIn(address, password);
+        if (name?.trim()) await attempt(client().people.setProfile({ name: name.trim() }));
     }
 
     return html`
@@ -55,6 +58,7 @@ export function LoginPage() {
                     errors=${isNew ? REGISTRATION_ERRORS : LOGIN_ERRORS}
                     onSubmit=${submit}
                 >
+                    ${isNew && html`<${NameField} label=${texts.yourName} autocomplete="name" required=${false} />`}
                     <${Field}
                         label=${texts.username}
                         name="username"

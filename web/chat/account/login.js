@@ -3,7 +3,7 @@
 import { createChat, indexedDbStore, memoryStore } from '../../client/index.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
-import { openChat, route } from '../state/route.js';
+import { openJoinedGroup, route } from '../state/route.js';
 import { client, session } from '../state/session.js';
 import { SOCKET_URL } from '../state/settings.js';
 import { attempt } from '../ui/toast.js';
@@ -104,12 +104,9 @@ export async function acceptHandedOverLogin({ jid, password, room }) {
     await session.get()?.chat.close();
     await leaveOtherAccount(jid);
     enter(connect({ address: jid, password }, wantsTrust()), wantsTrust());
-    if (room)
-        attempt(
-            client()
-                .groups.join(room)
-                .then(() => openChat(room)),
-        );
+    if (!room) return;
+    const joined = client().groups.join(room);
+    attempt(joined.then(() => openJoinedGroup(room)));
 }
 
 export async function logOut() {

@@ -1,6 +1,7 @@
 // Where the user writes, replies, edits and attaches.
 
 import { isEditable } from '../messages/actions.js';
+import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
 import { Preview } from '../messages/preview.js';
 import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
@@ -38,8 +39,9 @@ function useContent({ summary: { address }, intent, onIntent, onShowNewest }) {
 
     /** @param {Content} content */
     async function queue(content) {
-        if (await attempt(conversation.send(content))) return;
         const { file } = content;
+        const queued = conversation.send(content).then((key) => file && keepOutgoingPhoto(key, file));
+        if (await attempt(queued)) return;
         if (content.text) setText(content.text);
         if (file) setFiles((others) => [...others, file]);
     }

@@ -24,6 +24,7 @@ function useSubtitle({ address, isGroup, left }) {
     const typing = useLive(client().conversation(address).typing);
     const members = useLive(membersOf(address));
     const contact = useLive(client().people.contacts).find((one) => one.address === address);
+    if (!client().conversations.get()) return '';
     if (typing.length > 0) return typingText(typing, { address, isGroup });
     if (isGroup) {
         const others = members.filter((member) => !isSelf(member));
@@ -37,7 +38,8 @@ function useSubtitle({ address, isGroup, left }) {
 
 /** @param {{summary: ConversationSummary}} props */
 export function ChatHeader({ summary }) {
-    const { address, name, isGroup } = summary;
+    const { address, isGroup } = summary;
+    const name = client().conversations.get() ? summary.name : texts.title;
     const infoLabel = isGroup ? texts.groupInfo : texts.contactInfo;
     const showInfo = () => (isGroup ? showGroupInfo(address) : showContactInfo(address));
 

@@ -52,7 +52,7 @@ async function findOriginal(timeline, reply) {
 export function MessageHistory({ summary, timeline, scroller, around, onIntent, onShowNewest }) {
     const redraw = useRedraw();
     const { state, firstUnread } = useFirstUnread(timeline, around || summary.markedUnread ? 0 : summary.unread);
-    useMemo(() => firstUnread && scroller.goTo(firstUnread, false), [firstUnread]);
+    useMemo(() => firstUnread.key && scroller.goTo(firstUnread.key, false), [firstUnread.key]);
     useMemo(() => around && scroller.goTo(nearestKey(state.messages, around), true), [state.isLoading]);
     const paging = usePaging(timeline, state, scroller);
     useReadMarker(summary, state, scroller.isAtEnd);
@@ -83,6 +83,7 @@ export function MessageHistory({ summary, timeline, scroller, around, onIntent, 
                     ${state.hasNewer && html`<${Edge} ...${paging} />`}
                 </div>
             </div>
+            ${paging.day && html`<p class="day floating" aria-hidden="true">${paging.day}</p>`}
             ${!scroller.isAtEnd && html`
                 <div class="to-newest">
                     ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
@@ -103,7 +104,7 @@ function nearestKey(messages, found) {
 /**
  * @param {readonly Message[]} messages
  * @param {{start: number, end: number}} range
- * @param {string} firstUnread
+ * @param {{key: string, label: string}} firstUnread
  * @param {object} shared The properties that all bubbles have in common.
  */
 function rows(messages, { start, end }, firstUnread, shared) {
@@ -116,8 +117,8 @@ function rows(messages, { start, end }, firstUnread, shared) {
         if (!previous || startOfDay(previous.time) !== startOfDay(time)) {
             lines.push(html`<h3 key="day ${key}" class="day">${dayName(time)}</h3>`);
         }
-        if (key === firstUnread)
-            lines.push(html`<h3 key="unread" class="unread-line">${texts.unreadMessages}</h3>`);
+        if (key === firstUnread.key)
+            lines.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
 
         const bubble = html`
             <${Bubble}

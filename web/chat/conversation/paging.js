@@ -2,6 +2,7 @@
 
 import { useRedraw } from '../state/live.js';
 import { useWhenOnline } from '../state/session.js';
+import { dayName } from '../texts/time.js';
 import { useLayoutEffect, useState } from '../vendor/preact.js';
 
 /** @import { Timeline, TimelineState } from '../../client/api.js' */
@@ -12,6 +13,7 @@ export function usePaging(timeline, state, scroller) {
     const { start, end } = scroller.beforeDrawing(state);
     const { isAtEnd } = scroller;
     const [progress, setProgress] = useState(/** @type {'idle' | 'loading' | 'failed'} */ ('idle'));
+    const [day, setDay] = useState('');
     const redraw = useRedraw();
     const retry = async () => setProgress('idle');
 
@@ -22,10 +24,13 @@ export function usePaging(timeline, state, scroller) {
         loadPage().then(retry, () => setProgress('failed'));
     }
 
-    function loadAtEdges() {
+    function followPosition() {
         const near = scroller.nearEdges();
         if (near.top && start === 0 && state.hasOlder) load(timeline.loadOlder);
         else if (near.bottom && end === state.messages.length && state.hasNewer) load(timeline.loadNewer);
+
+        const topmost = state.messages.slice(start, end).find(({ key }) => key === scroller.topKey);
+        setDay(topmost ? dayName(topmost.time) : '');
         if (scroller.isAtEnd !== isAtEnd) redraw();
     }
 
@@ -33,13 +38,13 @@ export function usePaging(timeline, state, scroller) {
         scroller.measure();
         const near = scroller.nearEdges();
         if ((near.top && start > 0) || (near.bottom && end < state.messages.length)) redraw();
-        else loadAtEdges();
+        else followPosition();
     }
 
     useWhenOnline(retry);
     useLayoutEffect(() => {
         scroller.restore();
-        loadAtEdges();
+        followPosition();
     });
     useLayoutEffect(() => {
         const view = scroller.element.current;
@@ -47,5 +52,5 @@ export function usePaging(timeline, state, scroller) {
         if (view) [view, ...view.children].forEach((element) => observer.observe(element));
         return () => observer.disconnect();
     }, []);
-    return { start, end, onScroll, retry, hasFailed: progress === 'failed' };
+    return { start, end, day, onScroll, retry, hasFailed: progress === 'failed' };
 }

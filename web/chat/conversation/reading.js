@@ -5,10 +5,13 @@ import { closeNotifications } from '../notifications/push.js';
 import { useEvent, useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
+import { texts } from '../texts/texts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 
 /** @import { ConversationSummary, Message, Timeline, TimelineState } from '../../client/api.js' */
 
+/** The server stops counting here. */
+const UNREAD_MAX = 100;
 /** @type {TimelineState} */
 const LOADING = { messages: [], isLoading: true, hasOlder: false, hasNewer: false };
 
@@ -22,7 +25,11 @@ export function useFirstUnread(timeline, unread) {
     const { messages, isLoading, hasOlder } = state;
     const [hasFailed, setFailed] = useState(false);
     const canLoad = useLive(client().status).state === 'online' && hasOlder && !hasFailed;
-    const search = useRef({ count: unread, key: '' }).current;
+    const search = useRef({
+        count: unread,
+        key: '',
+        label: unread < UNREAD_MAX ? texts.unreadMessages : texts.manyUnread,
+    }).current;
     if (search.count > 0 && !isLoading) {
         const incoming = messages.filter(({ isOwn }) => !isOwn);
         if (incoming.length >= search.count || !canLoad) {
@@ -37,7 +44,7 @@ export function useFirstUnread(timeline, unread) {
                 () => setFailed(true),
             );
     }, [state]);
-    return { firstUnread: search.key, state: search.count > 0 ? LOADING : state };
+    return { firstUnread: search, state: search.count > 0 ? LOADING : state };
 }
 
 /**

@@ -72,6 +72,11 @@ export class Scroller {
         this.measure();
     }
 
+    /** The key of the topmost message in view, while the user is amid the history. */
+    get topKey() {
+        return this.isAtEnd || this.#scrollTop < END_PIXELS ? undefined : this.#anchor?.row.dataset.key;
+    }
+
     nearEdges() {
         const { scrollTop = 0, scrollHeight = 0, clientHeight = 0 } = this.element.current ?? {};
         return { top: scrollTop < EDGE_PIXELS, bottom: scrollHeight - scrollTop - clientHeight < EDGE_PIXELS };

@@ -5,7 +5,7 @@ import { typedAddress } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { loadMembers, membersOf } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
-import { closeChat, openChat, route } from '../state/route.js';
+import { closeChat, openJoinedGroup, route } from '../state/route.js';
 import { client } from '../state/session.js';
 import { codeOf } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
@@ -51,7 +51,7 @@ function NewGroup() {
     /** @param {Record<string, string>} values */
     async function create({ name }) {
         const members = selected.map(({ address }) => address);
-        openChat(await client().groups.create({ name: name.trim(), members }));
+        await openJoinedGroup(await client().groups.create({ name: name.trim(), members }));
     }
 
     return html`
@@ -73,7 +73,7 @@ function JoinGroup() {
             if (codeOf(error) === 'not-authorized') setNeedsPassword(true);
             throw error;
         }
-        openChat(typedAddress(address));
+        await openJoinedGroup(typedAddress(address));
     }
 
     return html`

@@ -3,7 +3,7 @@
 import { Person } from '../people/person.js';
 import { useLive } from '../state/live.js';
 import { useName } from '../state/profiles.js';
-import { openChat } from '../state/route.js';
+import { openChat, openJoinedGroup } from '../state/route.js';
 import { client } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { attempt } from '../ui/toast.js';
@@ -22,8 +22,7 @@ export function Requests() {
                 <li key=${address} class="request">
                     <div class="row"><${Person} address=${address} detail=${fill(texts.wantsContact, { address })} /></div>
                     <${Answers}
-                        address=${address}
-                        accept=${() => people.add(address)}
+                        accept=${() => people.add(address).then(() => openChat(address))}
                         decline=${() => people.remove(address)}
                     />
                 </li>
@@ -39,19 +38,20 @@ function GroupInvitation({ group, name = texts.group, from }) {
     return html`
         <li class="request">
             <div class="row"><${Person} name=${name} detail=${detail} isGroup /></div>
-            <${Answers} address=${group} accept=${() => groups.join(group)} decline=${() => groups.leave(group)} />
+            <${Answers}
+                accept=${() => groups.join(group).then(() => openJoinedGroup(group))}
+                decline=${() => groups.leave(group)}
+            />
         </li>
     `;
 }
 
-/** @param {{address: string, accept(): Promise<void>, decline(): Promise<void>}} props */
-function Answers({ address, accept, decline }) {
+/** @param {{accept(): Promise<void>, decline(): Promise<void>}} props */
+function Answers({ accept, decline }) {
     return html`
         <div class="buttons">
             <button class="button" onClick=${() => attempt(decline())}>${texts.decline}</button>
-            <button class="button primary" onClick=${() => attempt(accept().then(() => openChat(address)))}>
-                ${texts.accept}
-            </button>
+            <button class="button primary" onClick=${() => attempt(accept())}>${texts.accept}</button>
         </div>
     `;
 }

@@ -7,6 +7,7 @@ import { fill, texts } from '../texts/texts.js';
 import { classes, Icon } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { html, useLayoutEffect, useState } from '../vendor/preact.js';
+import { OutgoingPhoto, useOutgoingPhoto } from './outgoing-photos.js';
 import { mediaOf } from './preview.js';
 import { VoicePlayer } from './voice.js';
 
@@ -33,8 +34,9 @@ function showPhoto(url, name) {
     showDialog(texts.photo, body, 'viewer');
 }
 
-/** @param {{file: NonNullable<Message['file']>, hasFailed: boolean}} props */
-export function Attachment({ file, hasFailed }) {
+/** @param {{file: NonNullable<Message['file']>, message: Message}} props */
+export function Attachment({ file, message }) {
+    const photo = useOutgoingPhoto(message.key);
     const { name, url, progress = 0 } = file;
     const [requested, request] = useState('');
     const [isBroken, setBroken] = useState(false);
@@ -53,8 +55,12 @@ export function Attachment({ file, hasFailed }) {
     `;
 
     if (!url) {
-        const detail = hasFailed ? name : html`<progress aria-label=${texts.uploading} value=${progress}></progress>`;
-        return html`<div class=${look}>${describe(detail)}</div>`;
+        const bar =
+            message.state !== 'failed' &&
+            html`<progress aria-label=${texts.uploading} value=${progress}></progress>`;
+        if (photo)
+            return html`<${OutgoingPhoto} photo=${photo}>${bar}<//>`;
+        return html`<div class=${look}>${describe(bar || name)}</div>`;
     }
     const source = isOwnSite(url) ? texts.download : fill(texts.loadFrom, { site: siteOf(url) });
     if (!media || isBroken) {

@@ -92,7 +92,7 @@ export function Quotation({ message, text }) {
 
 /** @param {{message: Message}} props */
 function Content({ message }) {
-    const { retracted, unsupported, file, text, state } = message;
+    const { retracted, unsupported, file, text } = message;
     if (retracted || unsupported || !(file || text)) {
         const hint = unsupported ? { call: texts.callHint, encrypted: texts.unreadable }[unsupported] : retracted?.reason;
         return html`
@@ -103,7 +103,7 @@ function Content({ message }) {
         `;
     }
     return html`
-        ${file && html`<${Attachment} file=${file} hasFailed=${state === 'failed'} />`}
+        ${file && html`<${Attachment} file=${file} message=${message} />`}
         ${text && html`<${MessageText} message=${message} />`}
     `;
 }

@@ -2,8 +2,11 @@
 
 import { isAddress } from './address.js';
 import { liveValue } from './live.js';
+import { client, summaryOf } from './session.js';
 
 /** @import { Message } from '../../client/api.js' */
+
+const LISTING_TIMEOUT_MS = 5000;
 
 export const route = liveValue(/** @type {{address?: string, around?: Message}} */ ({}));
 
@@ -13,6 +16,19 @@ export function openChat(address, around) {
     if (history.state?.isChat) history.replaceState({ isChat: true }, '', url);
     else history.pushState({ isChat: true }, '', url);
     route.set({ address, around });
+}
+
+/** A group that was just joined has no name until the list has it. @param {string} address */
+export async function openJoinedGroup(address) {
+    const isListed = () => summaryOf(address).isGroup && !summaryOf(address).left;
+    let stop = () => {};
+    await new Promise((resolve) => {
+        if (isListed()) return resolve(true);
+        stop = client().conversations.subscribe(() => isListed() && resolve(true));
+        setTimeout(resolve, LISTING_TIMEOUT_MS);
+    });
+    stop();
+    openChat(address);
 }
 
 export function closeChat() {

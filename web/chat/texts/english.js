@@ -35,6 +35,7 @@ export const ENGLISH = {
     notOffered: 'This server does not offer that.',
 
     // Login and account
+    yourName: 'Your name',
     username: 'Username',
     password: 'Password',
     showPassword: 'Show password',
@@ -178,6 +179,7 @@ export const ENGLISH = {
     noHistory: 'Earlier messages are not available. New ones may be gone after you reload this page.',
     loadMore: 'Load more messages',
     unreadMessages: 'Unread messages',
+    manyUnread: 'Your latest 100 unread messages',
     toNewest: 'Go to the newest message',
     typing: 'typing…',
     nameTyping: '{name} is typing…',

@@ -2,6 +2,7 @@
 
 import { useLive } from '../state/live.js';
 import { loadProfile, profileOf } from '../state/profiles.js';
+import { client } from '../state/session.js';
 import { html, useEffect, useRef } from '../vendor/preact.js';
 import { Icon } from './basics.js';
 
@@ -23,12 +24,13 @@ function initials(name) {
 export function Avatar({ address = '', name, isGroup, size }) {
     const element = useRef(/** @type {Element | null} */ (null));
     const { url } = useLive(profileOf(address));
+    const isOffline = useLive(client().status).state === 'offline';
     useEffect(() => {
-        if (!address || !element.current) return;
+        if (isOffline || !address || !element.current) return;
         const observer = new IntersectionObserver((entries) => entries.at(-1)?.isIntersecting && loadProfile(address));
         observer.observe(element.current);
         return () => observer.disconnect();
-    }, [address]);
+    }, [address, isOffline]);
 
     const substitute = isGroup ? html`<${Icon} name="Users" />` : html`<span data-initials=${initials(name)}></span>`;
     return html`
