@@ -9,7 +9,7 @@ import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { ConnectionNotice } from '../ui/connection.js';
 import { attempt } from '../ui/toast.js';
-import { html, useEffect, useLayoutEffect, useMemo, useRef, useState } from '../vendor/preact.js';
+import { html, useLayoutEffect, useMemo, useRef, useState } from '../vendor/preact.js';
 import { ChatHeader } from './header.js';
 import { MessageHistory } from './history.js';
 import { Announcer } from './reading.js';
@@ -19,14 +19,29 @@ import { useTimeline } from './timelines.js';
 /** @import { ConversationSummary, Message } from '../../client/api.js' */
 /** @import { Intent } from '../messages/actions.js' */
 
-/** Loads the members again when somebody writes who is not among them. @param {ConversationSummary} summary */
-function useMembers({ address, isGroup, left, latest }) {
-    const members = useLive(membersOf(address));
+/** Changes within this time share a request. */
+const MEMBERS_BURST_MS = 1000;
+
+/** Keeps the members of the open group current. @param {ConversationSummary} summary */
+function useMembers({ address, isGroup, left }) {
     const { state } = useLive(client().status);
-    const isKnown = members.length === 0 || members.some(({ nickname }) => nickname === latest?.nickname);
-    useEffect(() => {
-        if (isGroup && !left && state === 'online') loadMembers(address).catch(console.warn);
-    }, [isGroup, left, state, isKnown ? undefined : latest?.nickname]);
+    useLive(membersOf(address));
+    useLayoutEffect(() => {
+        if (!isGroup || left || state !== 'online') return;
+        let timer = 0;
+        const load = () => {
+            timer = 0;
+            loadMembers(address).catch(console.warn);
+        };
+        load();
+        const stop = client().groups.onMembers((group) => {
+            if (group === address) timer ||= setTimeout(load, MEMBERS_BURST_MS);
+        });
+        return () => {
+            stop();
+            clearTimeout(timer);
+        };
+    }, [isGroup, left, state]);
 }
 
 /** On a phone the list disappears, so a screen reader would lose its place. */

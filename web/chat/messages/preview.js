@@ -28,9 +28,10 @@ const STATES = {
 export const mediaOf = ({ name }) => FILE_KINDS.find(({ pattern }) => pattern.test(name));
 
 /** @param {Message} message @returns {{icon?: IconName, text: string}} */
-export function previewOf({ retracted, unsupported, file, text }) {
+export function previewOf({ retracted, unsupported, invitesTo, file, text }) {
     if (retracted) return { icon: 'Ban', text: retracted.by === 'moderator' ? texts.removedByAdmin : texts.deleted };
     if (unsupported) return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
+    if (invitesTo) return { icon: 'Users', text: texts.groupInvitation };
     if (!file) return text ? { text } : { icon: 'Info', text: texts.unknownContent };
     const media = mediaOf(file);
     return { icon: media?.icon ?? 'FileText', text: text || (media ? texts[media.kind] : file.name) };

@@ -9,13 +9,17 @@ import { client, summaryOf } from './session.js';
 const LISTING_TIMEOUT_MS = 5000;
 
 export const route = liveValue(/** @type {{address?: string, around?: Message}} */ ({}));
+/** Going back takes a moment, in which the user may open the next chat. */
+let isGoingBack = false;
 
 /** @param {string} address @param {Message} [around] The message at which the chat opens. */
 export function openChat(address, around) {
+    route.set({ address, around });
+    if (isGoingBack) return;
+
     const url = `#${new URLSearchParams({ chat: address })}`;
     if (history.state?.isChat) history.replaceState({ isChat: true }, '', url);
     else history.pushState({ isChat: true }, '', url);
-    route.set({ address, around });
 }
 
 /** A group that was just joined has no name until the list has it. @param {string} address */
@@ -34,7 +38,14 @@ export async function openJoinedGroup(address) {
 export function closeChat() {
     if (!route.get().address) return;
     route.set({});
-    history.back();
+    if (!isGoingBack) history.back();
+    isGoingBack = true;
+}
+
+function finishGoingBack() {
+    isGoingBack = false;
+    const { address, around } = route.get();
+    if (address) openChat(address, around);
 }
 
 function followUrl() {
@@ -48,7 +59,7 @@ function followUrl() {
 }
 
 export function startRouting() {
-    addEventListener('popstate', followUrl);
+    addEventListener('popstate', () => (isGoingBack ? finishGoingBack() : followUrl()));
     navigator.serviceWorker?.addEventListener('message', ({ data }) => openChat(data.jid));
     followUrl();
 }

@@ -201,6 +201,7 @@ export const ENGLISH = {
     unreadable: 'This page cannot read or send end-to-end encrypted messages. Use an app for this chat.',
     call: 'Call',
     callHint: 'Calls work only in an app.',
+    groupInvitation: 'Invitation to a group',
     unknownContent: 'This message needs another app',
     earlierMessage: 'Earlier message',
     originalMissing: 'The original message was not found.',
