@@ -12,13 +12,13 @@ import { refreshProfile } from './state/profiles.js';
 import { route } from './state/route.js';
 import { client, session, summaryOf, useWhenOnline } from './state/session.js';
 import { texts } from './texts/texts.js';
-import { classes, Placeholder } from './ui/basics.js';
+import { classes, Placeholder, Spinner } from './ui/basics.js';
 import { Overlays } from './ui/overlays.js';
 import { html, useErrorBoundary, useLayoutEffect, useRef } from './vendor/preact.js';
 
 export function App() {
     const current = useLive(session);
-    const [crash] = useErrorBoundary(reportError);
+    const [crash] = useErrorBoundary((error) => reportError(error));
     if (crash) {
         return html`
             <main class="login">
@@ -63,6 +63,8 @@ function Messenger() {
 }
 
 function Welcome() {
+    if (!useLive(client().conversations))
+        return html`<div class="welcome"><${Spinner} /></div>`;
     return html`
         <div class="welcome">
             <img src="icon.svg" alt="" width="88" height="88" />

@@ -36,9 +36,9 @@ export function chatActions(summary) {
         unread > 0 || markedUnread
             ? { icon: 'CheckCheck', label: texts.markRead, run: markRead }
             : { icon: 'MessageSquareDot', label: texts.markUnread, run: markUnread };
-    const hasHistory = Boolean(latest);
+    const isListed = Boolean(latest) || isGroup;
     return [
-        (hasHistory || isGroup) && {
+        isListed && {
             icon: pinned ? 'PinOff' : 'Pin',
             label: pinned ? texts.unpin : texts.pin,
             run: () => conversation.setFlags({ pinned: !pinned }),
@@ -48,13 +48,13 @@ export function chatActions(summary) {
             label: muted ? texts.unmute : texts.mute,
             run: () => conversation.setFlags({ muted: !muted }),
         },
-        hasHistory && {
+        isListed && {
             icon: archived ? 'ArchiveRestore' : 'Archive',
             label: archived ? texts.unarchive : texts.archive,
             run: () => conversation.setFlags({ archived: !archived }).then(() => archived || closeIfOpen()),
         },
-        hasHistory && readState,
+        isListed && readState,
         isGroup && !left && { icon: 'LogOut', label: texts.leaveGroup, isDanger: true, run: () => confirmLeave(summary) },
-        (hasHistory || left) && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
+        isListed && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
     ];
 }

@@ -42,7 +42,7 @@ export function useUnreadBadge() {
     const count = conversations.reduce((sum, { muted, unread }) => sum + (muted ? 0 : unread), 0);
     // Ordinary effects wait for a frame, which a background tab does not draw.
     useLayoutEffect(() => {
-        document.title = count > 0 ? `(${count}) ${texts.title}` : texts.title;
+        document.title = count > 0 ? `(${count > 99 ? '99+' : count}) ${texts.title}` : texts.title;
         navigator.setAppBadge?.(count).catch(console.warn);
         return () => void (document.title = texts.title);
     }, [count]);
