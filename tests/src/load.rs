@@ -17,6 +17,7 @@ pub mod postgres;
 pub mod process;
 pub mod receivers;
 pub mod report;
+pub mod rounds;
 pub mod run;
 pub mod scanner;
 pub mod scenario;

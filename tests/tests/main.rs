@@ -32,6 +32,7 @@ mod hosts;
 mod import_batches;
 mod import_command;
 mod invitations;
+mod load_figures;
 mod loss;
 mod mechanisms;
 mod memory;

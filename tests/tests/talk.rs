@@ -69,6 +69,7 @@ fn a_written_message_costs_a_cluster_a_limited_number_of_operations() -> Result<
         ("wake-ups", 70.0),
         ("member writes", 30.0),
         ("statements", 5.5),
+        ("client bytes", 10_000.0),
     ] {
         let count = value(&rows, EIDER, counter)?;
         ensure!(

@@ -145,6 +145,9 @@ pub struct RunOptions {
     /// sid's into `target/tools/move/tree`.
     #[arg(long)]
     pub ejabberd_tree: Option<PathBuf>,
+    /// The same for Prosody.
+    #[arg(long)]
+    pub prosody_tree: Option<PathBuf>,
     /// Leave Eider out.
     #[arg(long)]
     pub without_eider: bool,
@@ -244,7 +247,7 @@ pub struct RunOptions {
     /// In `cluster` and `talk`, leave out the bare relay and the bare inserts.
     #[arg(long)]
     pub without_baseline: bool,
-    /// Print rows as JSON instead of a table.
+    /// Print rows as JSON. The table then goes to standard error.
     #[arg(long)]
     pub json: bool,
     /// The options of the scenario `cluster`.

@@ -1,8 +1,11 @@
 //! Prints the measured rows as JSON, or as a table with the ratios between servers.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde::Serialize;
+
+use super::rounds::{summarise, two_digits};
 
 /// One measured row.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -29,6 +32,10 @@ pub struct Row {
     pub unit: &'static str,
     /// Context that is needed to interpret the row.
     pub note: String,
+    /// Whether the row summarises several rounds.
+    pub is_median: bool,
+    /// Whether the scenario's baseline has varied too much between the rounds.
+    pub is_unreliable: bool,
 }
 
 impl Row {
@@ -57,24 +64,20 @@ impl Row {
     pub fn cpu_us(&self) -> Option<f64> {
         Some(self.server_us? + self.database_us.unwrap_or(0.0))
     }
-
-    /// The row's main value.
-    fn figure(&self) -> f64 {
-        self.cpu_us().or(self.value).unwrap_or_default()
-    }
 }
 
 /// The rows of a run in order.
 #[derive(Debug, Default)]
 pub struct Report {
     pub rows: Vec<Row>,
-    /// The version that ejabberd's rows state.
-    pub ejabberd_version: String,
+    /// The version that each rival's rows state, by its name.
+    pub versions: BTreeMap<&'static str, String>,
 }
 
-fn cell(value: Option<f64>) -> String {
+fn cell(row: &Row, value: Option<f64>) -> String {
     match value {
         None => "-".to_owned(),
+        Some(v) if row.is_median => two_digits(v),
         Some(v) if v >= 1000.0 => format!("{v:.0}"),
         Some(v) if v >= 10.0 => format!("{v:.1}"),
         Some(v) => format!("{v:.3}"),
@@ -84,8 +87,12 @@ fn cell(value: Option<f64>) -> String {
 impl Report {
     /// Adds a row, and prints it as progress.
     pub fn add(&mut self, mut row: Row) {
-        if row.server.starts_with("ejabberd") {
-            let note = format!("version {}; {}", self.ejabberd_version, row.note);
+        let rival = self
+            .versions
+            .iter()
+            .find(|(name, _)| row.server.starts_with(**name));
+        if let Some((_, version)) = rival {
+            let note = format!("version {version}; {}", row.note);
             row = row.note(note.trim_end_matches("; "));
         }
         eprintln!("{}", line(&row));
@@ -94,16 +101,7 @@ impl Report {
 
     /// Replaces the repeated measurements of each row by their median and range.
     pub fn keep_medians(&mut self) {
-        let mut groups: Vec<Vec<Row>> = Vec::new();
-        for row in self.rows.drain(..) {
-            let is_same =
-                |other: &Row| (&other.scenario, &other.server) == (&row.scenario, &row.server);
-            match groups.iter_mut().find(|group| group.iter().any(is_same)) {
-                Some(group) => group.push(row),
-                None => groups.push(vec![row]),
-            }
-        }
-        self.rows = groups.into_iter().map(median).collect();
+        self.rows = summarise(std::mem::take(&mut self.rows));
     }
 
     /// The table, with each row's ratio to Eider's of the same scenario.
@@ -136,7 +134,7 @@ impl Report {
         ];
         let shown = pairs.into_iter().filter_map(|(name, theirs, ours)| {
             let ratio = theirs? / ours.filter(|o| *o > 0.0)?;
-            Some(format!("{name} {ratio:.1}x"))
+            Some(format!("{name} {}x", two_digits(ratio)))
         });
         let shown: Vec<String> = shown.collect();
         if shown.is_empty() {
@@ -151,19 +149,6 @@ impl Report {
         let whole = serde_json::json!({ "rows": self.rows });
         Ok(serde_json::to_string_pretty(&whole)?)
     }
-}
-
-/// The median of repeated measurements. `rows` must not be empty.
-fn median(mut rows: Vec<Row>) -> Row {
-    rows.sort_by(|one, other| one.figure().total_cmp(&other.figure()));
-    let (lowest, highest) = (rows[0].figure(), rows[rows.len() - 1].figure());
-    let count = rows.len();
-    let row = rows.swap_remove(count / 2);
-    if count == 1 {
-        return row;
-    }
-    let range = format!("{count} times, {lowest:.1} to {highest:.1}; {}", row.note);
-    row.note(range.trim_end_matches("; "))
 }
 
 fn heading() -> String {
@@ -198,8 +183,13 @@ fn line(row: &Row) -> String {
         row.value,
     ];
     for value in cells {
-        let _ = write!(text, " {:>10}", cell(value));
+        let _ = write!(text, " {:>10}", cell(row, value));
     }
-    let _ = write!(text, " {} {}", row.unit, row.note);
+    let mark = if row.is_unreliable {
+        "UNRELIABLE; "
+    } else {
+        ""
+    };
+    let _ = write!(text, " {} {mark}{}", row.unit, row.note);
     text.trim_end().to_owned()
 }

@@ -15,7 +15,7 @@ use super::postgres::Postgres;
 use super::report::Report;
 use super::scenario::day::Setup;
 use super::scenario::{self, Run};
-use super::server::{Engine, HOST, Kind, Site, eider_binary, ejabberd_version};
+use super::server::{Engine, HOST, Kind, Site, eider_binary, ejabberd_version, prosody_version};
 use crate::harness::postgres::new_directory;
 
 /// Removed with everything in it at the end of the run.
@@ -95,25 +95,20 @@ async fn run_and_report(options: &RunOptions) -> Result<()> {
         },
         // Servers are started in their own directories.
         other: std::path::absolute(options.other.as_deref().unwrap_or(Path::new("/")))?,
-        ejabberd_tree: options
-            .ejabberd_tree
-            .as_ref()
-            .map(std::path::absolute)
-            .transpose()?,
+        ejabberd_tree: absolute(options.ejabberd_tree.as_deref())?,
+        prosody_tree: absolute(options.prosody_tree.as_deref())?,
         tls: certs::client_config()?,
         keys: Arc::default(),
         directory: directory.0.clone(),
     };
-    let mut report = Report::default();
-    if options.kinds().contains(&Kind::Ejabberd) {
-        report.ejabberd_version = ejabberd_version(&site)?;
-    }
+    let mut report = new_report(&site, options)?;
     let interrupted = tokio::select! {
         outcome = run_rounds(&site, options, &mut report) => { outcome?; false }
         _ = tokio::signal::ctrl_c() => true,
     };
     report.keep_medians();
     if options.json {
+        eprintln!("{}", report.table());
         println!("{}", report.json()?);
     } else {
         println!("{}", report.table());
@@ -122,6 +117,24 @@ async fn run_and_report(options: &RunOptions) -> Result<()> {
     Ok(())
 }
 
+fn absolute(path: Option<&Path>) -> std::io::Result<Option<PathBuf>> {
+    path.map(std::path::absolute).transpose()
+}
+
+fn new_report(site: &Site, options: &RunOptions) -> Result<Report> {
+    let mut report = Report::default();
+    for kind in options.kinds() {
+        let version = match kind {
+            Kind::Ejabberd => ejabberd_version(site)?,
+            Kind::Prosody => prosody_version(site)?,
+            _ => continue,
+        };
+        report.versions.insert(kind.name(), version);
+    }
+    Ok(report)
+}
+
+/// Each round measures all servers in turn, so that a slow period of the machine does not fall on one of them.
 async fn run_rounds(site: &Site, options: &RunOptions, report: &mut Report) -> Result<()> {
     for _ in 0..options.rounds {
         for scenario in options.chosen() {

@@ -36,6 +36,7 @@ pub use eider::{binary as eider_binary, fill as add_accounts};
 pub use ejabberd::{command as ejabberd_command, version as ejabberd_version};
 pub use members::Members;
 pub use nodes::Nodes;
+pub use prosody::version as prosody_version;
 
 /// The host that every server serves.
 pub const HOST: &str = "localhost";
@@ -192,6 +193,8 @@ pub struct Site {
     pub other: PathBuf,
     /// The Debian tree whose ejabberd runs instead of the installed one.
     pub ejabberd_tree: Option<PathBuf>,
+    /// The same for Prosody.
+    pub prosody_tree: Option<PathBuf>,
     /// The clients' TLS settings.
     pub tls: Arc<ClientConfig>,
     /// The clients' keys.

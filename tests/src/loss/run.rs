@@ -342,6 +342,7 @@ async fn prepare_site(options: &Options, directory: PathBuf) -> Result<Site> {
         eider: eider_binary(options.eider.clone())?,
         other: PathBuf::new(),
         ejabberd_tree: None,
+        prosody_tree: None,
         tls: certs::client_config()?,
         keys: Arc::new(KeyCache::default()),
     })

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 
-use self::crowd::Crowd;
+use self::crowd::{Crowd, Outcome};
 use self::disturbance::Disturbance;
 use self::target::Target;
 use super::day::Setup;
@@ -53,7 +53,7 @@ pub struct TalkOptions {
     /// Written messages per second at which the CPU time is measured, for `--seconds`.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
     talk_rate: u32,
-    /// The first rate of the search for the capacity. The search with older sessions starts at the capacity of young ones.
+    /// The first rate of the search for Eider's capacity. The search with older sessions starts at the capacity of young ones.
     #[arg(long, default_value_t = 400, value_parser = value_parser!(u32).range(1..=100_000))]
     talk_start: u32,
     /// Seconds for which the search measures each rate.
@@ -110,6 +110,8 @@ async fn server(run: &mut Run<'_>, name: &str, kind: Kind, setup: Setup) -> Resu
     let last_login = Instant::now();
     let mut phase = Phase::new(name, kind.name(), options);
     if kind.is_rival() {
+        // A rate far above a server's capacity makes it close connections.
+        phase.first_rate = options.talk_rate;
         return phase.measure(run, &mut crowd).await.map(drop);
     }
     let young_phase = Phase {
@@ -140,9 +142,9 @@ async fn baseline(run: &mut Run<'_>, name: &str, setup: Setup) -> Result<()> {
     let options = &run.options.talk;
     let mut crowd = Crowd::relayed(run.site, options.people).await?;
     let phase = Phase::new(name, "bare relay", options);
-    let relayed = phase.at_fixed_rate(run, &mut crowd).await?;
-    run.report.add(relayed.clone());
-    phase.capacity(run, &mut crowd).await;
+    let fixed = phase.at_fixed_rate(run, &mut crowd).await?;
+    phase.capacity(run, &mut crowd, &fixed).await;
+    let relayed = fixed.row;
     drop(crowd);
     if setup == Setup::Sqlite {
         return Ok(());
@@ -190,33 +192,45 @@ impl<'a> Phase<'a> {
         Ok(())
     }
 
-    /// Adds both rows, and returns the capacity if one was found.
+    /// Adds the rows, and returns the capacity if one was found.
     async fn measure(&self, run: &mut Run<'_>, crowd: &mut Crowd) -> Result<Option<u32>> {
-        let row = self.at_fixed_rate(run, crowd).await?;
-        run.report.add(row);
-        Ok(self.capacity(run, crowd).await)
+        let fixed = self.at_fixed_rate(run, crowd).await?;
+        Ok(self.capacity(run, crowd, &fixed).await)
     }
 
-    async fn at_fixed_rate(&self, run: &mut Run<'_>, crowd: &mut Crowd) -> Result<Row> {
+    async fn at_fixed_rate(&self, run: &mut Run<'_>, crowd: &mut Crowd) -> Result<Outcome> {
         let rate = run.options.talk.talk_rate;
         let row = self.row(&format!("{rate} msg/s"));
-        let outcome = crowd.talk(rate, run.options.timing(), row).await?;
+        let bytes_before = crowd.target.bytes().await?;
+        let written_before = crowd.meter.operations();
+        let mut outcome = crowd.talk(rate, run.options.timing(), row).await?;
         self.check_deadline()?;
-        for (name, count) in outcome.counters {
-            run.report.add(self.row(name).value(count, "per message"));
+
+        // Sleeping phones close their connections, whose counts are then gone.
+        if !run.options.talk.talk_groups {
+            let written = (crowd.meter.operations() - written_before) as f64;
+            let bytes = crowd.target.bytes().await?;
+            for ((name, after), (_, before)) in bytes.into_iter().zip(bytes_before) {
+                outcome.counters.push((name, (after - before) / written));
+            }
         }
-        Ok(outcome
-            .row
-            .value(outcome.faults as f64, "missing or doubled;"))
+
+        for (name, count) in &outcome.counters {
+            run.report.add(self.row(name).value(*count, "per message"));
+        }
+        let row = outcome.row.clone();
+        run.report
+            .add(row.value(outcome.faults as f64, "missing or doubled;"));
+        Ok(outcome)
     }
 
-    async fn capacity(&self, run: &mut Run<'_>, crowd: &mut Crowd) -> Option<u32> {
+    async fn capacity(&self, run: &mut Run<'_>, crowd: &mut Crowd, fixed: &Outcome) -> Option<u32> {
         let options = &run.options.talk;
         if options.without_capacity {
             return None;
         }
         let step = Duration::from_secs(options.talk_step.into());
-        let (capacity, row) = capacity::search(self, crowd, step).await;
+        let (capacity, row) = capacity::search(self, crowd, step, fixed).await;
         run.report.add(row);
         capacity
     }

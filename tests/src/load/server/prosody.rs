@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
+use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use eider_xmpp::payload::vcard::hex;
 
 use super::{Archive, HOST, Kind, PUBSUB, Plan, Ports, Prepared, ROOMS, Site};
@@ -120,8 +121,38 @@ pub(super) async fn prepare(
         database_pid = Some(site.postgres()?.pid()?);
     }
     Ok(Prepared {
-        command: prosody::command(directory),
+        command: command(site, directory),
         database_pid,
         ready_marker: None,
     })
+}
+
+/// The Prosody of a tree needs the tree's libraries, so it sees the tree's `/usr` as its own.
+fn command(site: &Site, directory: &Path) -> Command {
+    let installed = prosody::command(directory);
+    let Some(tree) = &site.prosody_tree else {
+        return installed;
+    };
+
+    let enter = r#"mount --bind -o ro "$0/usr" /usr && exec /usr/bin/prosody "$@""#;
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", enter]).arg(tree);
+    command.args(installed.get_args()).current_dir(directory);
+    command
+}
+
+/// The version of the Debian package that this run measures.
+pub fn version(site: &Site) -> Result<String> {
+    let root = site.prosody_tree.as_deref().unwrap_or(Path::new("/"));
+    let output = Command::new("dpkg-query")
+        .arg("--admindir")
+        .arg(root.join("var/lib/dpkg"))
+        .args(["--show", "--showformat=${Version}", "prosody"])
+        .output()?;
+    ensure!(
+        output.status.success(),
+        "Prosody is not installed in {}",
+        root.display()
+    );
+    Ok(String::from_utf8(output.stdout)?)
 }

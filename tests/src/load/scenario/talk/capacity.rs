@@ -35,6 +35,22 @@ pub struct Bounds {
 }
 
 impl Bounds {
+    pub fn note(&mut self, rate: u32, has_passed: bool) {
+        if has_passed {
+            self.passed = Some(rate);
+        } else {
+            self.failed = Some(rate);
+        }
+    }
+
+    /// Like [`Self::next_rate`], but skips ahead to `expected` while no rate has failed.
+    pub fn next_rate_towards(&self, expected: u32) -> Option<u32> {
+        if self.failed.is_none() && self.passed < Some(expected) {
+            return Some(expected);
+        }
+        self.next_rate(expected)
+    }
+
     /// The rate to try next, or `None` at the end of the search.
     pub fn next_rate(&self, first: u32) -> Option<u32> {
         let rate = match (self.passed.map(f64::from), self.failed.map(f64::from)) {
@@ -78,16 +94,20 @@ async fn try_rate(
     Ok(None)
 }
 
-/// Measures each rate for `step`. Returns the highest one that passed, and its row.
+/// Measures each rate for `step`. Returns the highest one that passed, and its row. The search continues from `fixed`, the
+/// measurement whose latency is reported, so that the two cannot contradict each other.
 pub(super) async fn search(
     phase: &Phase<'_>,
     crowd: &mut Crowd,
     step: Duration,
+    fixed: &Outcome,
 ) -> (Option<u32>, Row) {
     let mut bounds = Bounds::default();
+    bounds.note(fixed.rate, keeps_up(fixed, fixed.row.p99_ms));
+
     let mut best = phase.row(CAPACITY);
     let end = loop {
-        let Some(rate) = bounds.next_rate(phase.first_rate) else {
+        let Some(rate) = bounds.next_rate_towards(phase.first_rate) else {
             break format!("{} failed", bounds.failed.unwrap_or_default());
         };
         match try_rate(phase, crowd, rate, step).await {

@@ -46,6 +46,8 @@ const LOST_AFTER_ERROR: Duration = Duration::from_secs(2);
 
 /// The result of talking at one rate.
 pub struct Outcome {
+    /// Written messages per second, as scheduled.
+    pub rate: u32,
     pub row: Row,
     /// Stanzas that never arrived, or arrived twice.
     pub faults: u64,
@@ -200,6 +202,7 @@ impl Crowd {
         let calls = calls.map(|(before, after)| after.describe_since(&before));
         let notes: Vec<_> = calls.into_iter().chain(counts.error).collect();
         Ok(Outcome {
+            rate,
             row: row.note(notes.join("; ")),
             faults: counts.missing.unsigned_abs() + u64::from(counts.duplicates),
             counters,

@@ -1,5 +1,6 @@
 //! The system under test: one server, a cluster or a bare relay.
 
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use anyhow::{Result, bail, ensure};
@@ -9,6 +10,8 @@ use super::counters::{self, Counters};
 use crate::load::baseline::echo::Echo;
 use crate::load::client::Clients;
 use crate::load::measure::Subject;
+use crate::load::postgres::query_number;
+use crate::load::process;
 use crate::load::receivers::Receivers;
 use crate::load::scenario::day::Setup;
 use crate::load::server::{Archive, Engine, Kind, Members, Nodes, Plan, Rosters, Server, Site};
@@ -23,6 +26,8 @@ enum Servers {
 /// Running servers. Dropping this value stops them.
 pub struct Target {
     servers: Servers,
+    /// The URL of a database on the PostgreSQL server that has the archive.
+    postgres: Option<String>,
     /// Eider's webhook and app server, in the variant with groups.
     pub receivers: Option<Receivers>,
 }
@@ -86,12 +91,23 @@ impl Target {
             // This is also the address of a cluster's first member.
             receivers.connect(Ipv4Addr::LOCALHOST).await?;
         }
-        Ok(Self { servers, receivers })
+
+        let postgres = match &servers {
+            Servers::Members(members) => Some(members.cluster.database.url("postgres")),
+            _ if setup == Setup::Sqlite => None,
+            _ => Some(site.postgres()?.url("postgres")),
+        };
+        Ok(Self {
+            servers,
+            postgres,
+            receivers,
+        })
     }
 
     pub fn relay(relay: Echo) -> Self {
         Self {
             servers: Servers::Relay(relay),
+            postgres: None,
             receivers: None,
         }
     }
@@ -129,6 +145,32 @@ impl Target {
     /// The counters of a cluster of Eider. Other targets have none.
     pub fn counters(&self) -> Result<Counters> {
         self.members().map_or(Ok(Vec::new()), counters::read)
+    }
+
+    /// The bytes on the clients' open connections and in PostgreSQL, for the targets that are compared with rivals.
+    pub async fn bytes(&self) -> Result<Counters> {
+        let Some(url) = &self.postgres else {
+            return Ok(Vec::new());
+        };
+
+        let ports: BTreeSet<u16> = self
+            .clients()
+            .iter()
+            .map(|one| one.endpoint.address.port())
+            .collect();
+        let carried = ports
+            .into_iter()
+            .map(process::bytes_through)
+            .sum::<Result<u64>>()?;
+        let stored = query_number(
+            url,
+            "SELECT sum(pg_database_size(oid))::bigint FROM pg_database",
+        )
+        .await?;
+        Ok(vec![
+            ("client bytes", carried as f64),
+            ("database bytes", stored as f64),
+        ])
     }
 
     /// Fails if a member has exited. After a failover, Eider checks the sessions' messages for duplicates again, which would
