@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Server, Webhook};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{JOIN, online, say, start};
 use crate::commands::run;
@@ -52,11 +52,48 @@ async fn session(server: &Server) -> Result<()> {
         .map(drop)
 }
 
+/// Replaces the values that differ from run to run.
+fn mask(event: &Value) -> Value {
+    let mut data = event["data"].clone();
+    for (name, value) in data.as_object_mut().into_iter().flatten() {
+        match name.as_str() {
+            _ if value.is_null() => {}
+            "address" => *value = "<address>".into(),
+            "stanza" | "stanza_id" => *value = "<text>".into(),
+            "id" if event["type"] == "report" => *value = "<text>".into(),
+            _ => {}
+        }
+    }
+    json!({ "type": event["type"], "data": data })
+}
+
+/// Writes what the hook receives, until no more calls come.
+async fn record(hook: &mut Webhook, file: &str) -> Result<()> {
+    let mut lines = String::new();
+    while let Ok(call) = hook.call().await {
+        let event = call.answer(200, r#"{"allow": true}"#);
+        lines += &format!("{}\n", mask(&event));
+    }
+    Ok(std::fs::write(file, lines)?)
+}
+
+/// Version 0.3 sent `room_join` requests with nulls, which filters for 0.2 refused. An owner's own form now causes none, and an
+/// invitation has both values.
+fn without_nulls_of_0_3(mut released: Value) -> Option<Value> {
+    if released["type"] == "filter.room_join" && released["data"]["nick"].is_null() {
+        released["data"].get("by")?;
+        released["data"]["nick"] = "bert".into();
+        released["data"]["address"] = "<address>".into();
+    }
+    Some(released)
+}
+
 async fn compare(hook: &mut Webhook) -> Result<()> {
-    let mut missing = RELEASED
-        .lines()
-        .map(serde_json::from_str)
-        .collect::<Result<Vec<Value>, _>>()?;
+    let mut missing = Vec::new();
+    for line in RELEASED.lines() {
+        missing.extend(without_nulls_of_0_3(serde_json::from_str(line)?));
+    }
+
     let mut others = Vec::new();
     while !missing.is_empty() {
         let call = hook
@@ -87,6 +124,9 @@ async fn compare(hook: &mut Webhook) -> Result<()> {
 async fn events_and_filter_requests_keep_their_values() -> Result<()> {
     let mut hook = Webhook::start().await?;
     let server = start(&hook.section("all", OPTIONS)).await?;
-    tokio::try_join!(session(&server), compare(&mut hook))?;
+    match std::env::var("RECORD_HOOKS") {
+        Ok(file) => tokio::try_join!(session(&server), record(&mut hook, &file))?,
+        Err(_) => tokio::try_join!(session(&server), compare(&mut hook))?,
+    };
     Ok(())
 }
