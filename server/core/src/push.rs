@@ -67,11 +67,11 @@ use crate::sessions::{SessionHandle, Sessions};
 
 /// The most events whose accounts are being loaded in the background.
 const LOADING_MAX: usize = 256;
-/// The most declined invitations and read markers that are being recorded in the background.
+/// The most departures from rooms and read markers that are being recorded in the background.
 const RECORDING_MAX: usize = 64;
-/// The most conversation lists that are read at once for alerts, and again for silent notifications.
+/// The most conversation lists that are read at once for the content of alerts, and again for badges and clearing.
 const LISTS_MAX: usize = 4;
-/// The most alerts that wait for their badge. Others are sent without it.
+/// The most alerts whose badge is being counted. Others are sent without it.
 const BADGE_WAITERS_MAX: usize = 16;
 /// The most devices whose badge one member remembers.
 const BADGES_MAX: usize = 200_000;
@@ -88,11 +88,11 @@ pub struct Push {
     /// Keeps the writes of markers in order.
     flush_lock: tokio::sync::Mutex<()>,
     load_permits: Arc<Semaphore>,
-    /// Limits background writes for declined invitations and read chats to `RECORDING_MAX`.
+    /// Limits background writes for left rooms and read chats to `RECORDING_MAX`.
     record_permits: Arc<Semaphore>,
     alert_lists: Semaphore,
     silent_lists: Semaphore,
-    badge_waiters: Semaphore,
+    badge_waiters: Arc<Semaphore>,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,
     /// Serialise the updates of an account's omitted rooms. The account's id selects the lock.
@@ -157,7 +157,7 @@ impl Push {
             record_permits: Arc::new(Semaphore::new(RECORDING_MAX)),
             alert_lists: Semaphore::new(LISTS_MAX),
             silent_lists: Semaphore::new(LISTS_MAX),
-            badge_waiters: Semaphore::new(BADGE_WAITERS_MAX),
+            badge_waiters: Arc::new(Semaphore::new(BADGE_WAITERS_MAX)),
             states: StateWriter::new(accounts.clone(), sessions.clone()),
             list_locks: Default::default(),
             services: direct::Services::default(),

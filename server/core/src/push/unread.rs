@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::clock;
+use eider_base::{clock, tasks};
 use eider_config::push_services::PushDetail;
 use eider_storage::Position;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -31,8 +31,8 @@ use crate::peers::FeatureLevel;
 
 /// After this time, a notification is sent without what is still being read from the database.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest that an alert waits for its badge.
-const BADGE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest that an alert waits for its badge. It is not zero, because browsers and offline phones get no separate badge.
+const BADGE_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Push {
     /// Returns a badge event for a room's message that does not notify this user, but still raises the unread count. `None` if no
@@ -155,15 +155,20 @@ impl Push {
     }
 
     /// Like [`Push::badge`], but gives up instead of delaying an alert.
-    async fn badge_for_alert(&self, account: &Arc<CachedAccount>) -> Option<u32> {
+    async fn badge_for_alert(self: &Arc<Self>, account: &Arc<CachedAccount>) -> Option<u32> {
         if let Some(total) = self.cached_total(account) {
             return Some(total);
         }
 
-        let _permit = self.badge_waiters.try_acquire().ok()?;
-        let reading = self.read_list(account, &self.alert_lists);
-        let list = timeout(BADGE_TIMEOUT, reading).await.ok()??;
-        Some(conversations::total(&list))
+        let permit = self.badge_waiters.clone().try_acquire_owned().ok()?;
+        let this = self.clone();
+        let account = account.clone();
+        // The task outlives the timeout, so that the next notification finds the total in the tally.
+        let counting = tasks::spawn(async move {
+            let _permit = permit;
+            this.badge(&account).await
+        });
+        timeout(BADGE_TIMEOUT, counting).await.ok()?.ok()?
     }
 
     /// Records the badge of a notification that the service has accepted, or queues the badge that an alert has left without.
@@ -217,7 +222,7 @@ impl Push {
     /// The summary to send to a device now for a queued event, with the badge if the device gets one. `None` if the event has
     /// become needless: for example, its chat has been muted or read, or the device already has this badge.
     pub(super) async fn up_to_date(
-        &self,
+        self: &Arc<Self>,
         account: &Arc<CachedAccount>,
         device: &Device,
         pending: &PendingEvent,
