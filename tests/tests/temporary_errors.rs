@@ -11,6 +11,8 @@ use eider_tests::scripts::xml::Node;
 
 use crate::pages::post;
 
+use crate::waiting::until;
+
 const PASSWORD: &str = "pencil";
 const TRY_AGAIN: &str = "iq error wait resource-constraint";
 const DONE: &str = "iq result";
@@ -124,6 +126,7 @@ async fn work_is_repeated_or_its_client_is_told() -> Result<()> {
     )?;
 
     a_new_password_ends_push(&setup).await?;
+    a_departure_and_a_read_mark_are_stored_later(&setup).await?;
     a_removal_cancels_subscriptions(&setup).await?;
     an_unreadable_vcard_is_not_replaced(&setup).await?;
     an_abuse_report_is_stored(&setup).await?;
@@ -155,6 +158,42 @@ async fn a_new_password_ends_push(setup: &Setup) -> Result<()> {
     set(&mut desk, change, DONE).await?;
     ensure!(setup.sql("SELECT count(*) FROM push_registration")? == "0");
     Ok(())
+}
+
+async fn a_departure_and_a_read_mark_are_stored_later(setup: &Setup) -> Result<()> {
+    let mut carol = setup.log_in("carol", "phone").await?;
+    let pubsub = |request: &str| {
+        format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
+    };
+    let is_stored = |text: &str| {
+        let query = format!("SELECT count(*) FROM private_xml p WHERE p::text LIKE '%{text}%'");
+        setup.sql(&query).map(|count| count == "1")
+    };
+
+    let enable = "<enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='phone'/>";
+    set(&mut carol, enable, DONE).await?;
+    let join_and_chat = "<presence to='team@conference.localhost/carol'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+                         <message type='chat' to='anna@localhost'><body>hello</body></message>";
+    carol.send(join_and_chat.as_bytes()).await?;
+    let mark =
+        "<conversation xmlns='urn:eider:conversations:0' jid='anna@localhost' read='false'/>";
+    set(&mut carol, mark, DONE).await?;
+    ensure!(is_stored("unread=")?);
+
+    setup.fail_writes("INSERT OR UPDATE", "private_xml")?;
+    carol
+        .send(b"<presence type='unavailable' to='team@conference.localhost/carol'/>")
+        .await?;
+    let read = "<publish node='urn:xmpp:mds:displayed:0'><item id='anna@localhost'>\
+                <displayed xmlns='urn:xmpp:mds:displayed:0'/></item></publish>";
+    set(&mut carol, &pubsub(read), DONE).await?;
+    ensure!(is_stored("unread=")? && !is_stored("team@")?);
+
+    setup.recover()?;
+    until("both are stored", async || {
+        Ok(!is_stored("unread=")? && is_stored("team@")?)
+    })
+    .await
 }
 
 async fn a_removal_cancels_subscriptions(setup: &Setup) -> Result<()> {

@@ -11,17 +11,26 @@
 //! A session joins a room by sending it directed presence, so `has_directed(room)` means that the session is in the room.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_storage::{AccountId, Error};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::bookmarks::List;
 use eider_xmpp::stanza::{PresenceType, Stanza};
+use tokio::time::sleep;
 
 use super::Push;
 use crate::account::cache::MaybeAccount;
 use crate::sessions::SessionHandle;
+
+/// Lets the presence with which a user leaves take effect before a failed write is repeated.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+fn warn_unrecorded(account: &BareJid, error: &Error) {
+    tracing::warn!(%account, %error, "cannot record which rooms cause push notifications");
+}
 
 impl Push {
     /// Examines a session's directed presence before it takes effect. `known` is the session's cached account. Leaving counts
@@ -80,8 +89,7 @@ impl Push {
 
     /// Records in the background that the user has declined an invitation (XEP-0045 §7.8.2), unless another client has joined.
     pub(super) fn note_declined(self: &Arc<Self>, session: &Arc<SessionHandle>, room: &str) {
-        let all = self.sessions.of(session.bare.as_str());
-        if all.iter().any(|session| session.has_directed(room)) {
+        if self.is_in_room(&session.bare, room) {
             return;
         }
         // The permits limit the number of background writes. If none is free, the declined invitation is not recorded.
@@ -98,35 +106,53 @@ impl Push {
     /// Handles the start or the end of an account's subscription to a room (MUC/Sub). A user who is still an owner, admin or
     /// member of the room but has no subscription counts as having left it, unless one of her sessions is in the room.
     pub async fn note_subscription(self: &Arc<Self>, account: &BareJid, room: &BareJid) {
-        let sessions = self.sessions.of(account.as_str());
-        if sessions.iter().any(|one| one.has_directed(room.as_str())) {
-            return;
+        let attempt = || Box::pin(self.update_subscriber(account, room));
+        let mut recorded = attempt().await;
+        if recorded.is_err()
+            && let Ok(_permit) = self.record_permits.try_acquire()
+        {
+            recorded = retry::while_transient(attempt).await;
         }
-        let recording = async {
-            let name = room.localpart().unwrap_or_default();
-            let row = self
-                .storage
-                .room_affiliation_of(room.domain(), name, account.as_str());
-            let membership = row.await?.filter(|row| row.takes_part());
-            if membership
-                .as_ref()
-                .is_some_and(|membership| membership.subscription.is_some())
-            {
-                return Ok(());
-            }
-            // `left` is empty if the account has no membership in the room at all. Nothing is recorded then, but its
-            // notifications and badges are still updated.
-            let left = Vec::from_iter(membership.map(|_| room.as_str().to_owned()));
-            self.states.note_rooms(account, &left, &[]).await?;
-            self.note_changed_state(account, room).await;
-            Ok::<(), Error>(())
-        };
-        if let Err(error) = Box::pin(recording).await {
+
+        if let Err(error) = recorded {
             tracing::warn!(%account, %error, "cannot record that a subscriber has left a room");
         }
     }
 
-    /// Records the rooms that the user has left and joined. A failure must not keep the user from doing so, and is only logged.
+    async fn update_subscriber(
+        self: &Arc<Self>,
+        account: &BareJid,
+        room: &BareJid,
+    ) -> Result<(), Error> {
+        if self.is_in_room(account, room.as_str()) {
+            return Ok(());
+        }
+
+        let name = room.localpart().unwrap_or_default();
+        let row = self
+            .storage
+            .room_affiliation_of(room.domain(), name, account.as_str());
+        let membership = row.await?.filter(|row| row.takes_part());
+        if membership
+            .as_ref()
+            .is_some_and(|membership| membership.subscription.is_some())
+        {
+            return Ok(());
+        }
+
+        // Without any membership, nothing is recorded, but the notifications and badges are still updated.
+        let left = Vec::from_iter(membership.map(|_| room.as_str().to_owned()));
+        self.states.note_rooms(account, &left, &[]).await?;
+        self.note_changed_state(account, room).await;
+        Ok(())
+    }
+
+    fn is_in_room(&self, account: &BareJid, room: &str) -> bool {
+        let sessions = self.sessions.of(account.as_str());
+        sessions.iter().any(|session| session.has_directed(room))
+    }
+
+    /// Records the rooms that the user has left and joined. A failure must not keep the user from doing so.
     pub(super) async fn note_rooms(
         self: &Arc<Self>,
         session: &SessionHandle,
@@ -140,29 +166,51 @@ impl Push {
             return;
         }
         // Boxed, so that the future of every presence stays small.
-        if let Err(error) = Box::pin(self.update_left(session, id, left, joined)).await {
-            tracing::warn!(account = %session.bare, %error, "cannot record which rooms cause push notifications");
-        }
+        let Err(error) = Box::pin(self.update_left(&session.bare, id, left, joined)).await else {
+            return;
+        };
+        let Ok(permit) = self.record_permits.clone().try_acquire_owned() else {
+            return warn_unrecorded(&session.bare, &error);
+        };
+
+        let this = self.clone();
+        let account = session.bare.clone();
+        let left = left.to_vec();
+        let joined = joined.to_vec();
+        tasks::spawn(async move {
+            let _permit = permit;
+            sleep(RETRY_DELAY).await;
+
+            // A late write must not silence a room to which the user has returned.
+            let attempt = || async {
+                let mut left = left.clone();
+                left.retain(|room| !this.is_in_room(&account, room));
+                this.update_left(&account, id, &left, &joined).await
+            };
+            if let Err(error) = retry::while_transient(attempt).await {
+                warn_unrecorded(&account, &error);
+            }
+        });
     }
 
     /// Updates the list of left rooms, unmutes the omitted rooms that were joined, and refreshes the notifications and badges.
     async fn update_left(
         self: &Arc<Self>,
-        session: &SessionHandle,
+        account: &BareJid,
         id: AccountId,
         left: &[String],
         joined: &[String],
     ) -> Result<(), Error> {
         // `returned` has the joined rooms that were in the list of left rooms.
-        let returned = self.states.note_rooms(&session.bare, left, joined).await?;
+        let returned = self.states.note_rooms(account, left, joined).await?;
         if !joined.is_empty() {
             // `forget_omitted` reads and rewrites the account's push registrations, so it needs the lock on their room lists.
             let _guard = self.list_lock(id).lock().await;
-            self.forget_omitted(session, id, joined, &returned).await?;
+            self.forget_omitted(account, id, joined, &returned).await?;
         }
         for room in left.iter().chain(&returned) {
             if let Ok(room) = BareJid::parse(room) {
-                self.note_changed_state(&session.bare, &room).await;
+                self.note_changed_state(account, &room).await;
             }
         }
         Ok(())

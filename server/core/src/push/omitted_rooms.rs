@@ -10,12 +10,12 @@
 
 use eider_storage::{AccountId, Error};
 use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::Enable;
 
 use super::devices::Device;
 use super::{Push, room_list};
-use crate::sessions::SessionHandle;
 
 const MUTED: &str = "muted";
 const ABSENT: &str = "absent";
@@ -93,7 +93,7 @@ impl Push {
     /// the joined rooms that the user had left before.
     pub(super) async fn forget_omitted(
         &self,
-        session: &SessionHandle,
+        account: &BareJid,
         id: AccountId,
         joined: &[String],
         returned: &[String],
@@ -107,7 +107,7 @@ impl Push {
             omitted.absent.retain(|room| !joined.contains(room));
             if omitted != Omitted::read(&request) {
                 registration.request = omitted.write(request);
-                self.store(&session.bare, id, &registration).await?;
+                self.store(account, id, &registration).await?;
             }
         }
         Ok(())

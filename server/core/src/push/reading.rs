@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_storage::Error;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -47,17 +47,26 @@ impl Push {
     fn note_marker(self: &Arc<Self>, client: &Jid, chat: &Jid) {
         self.note_read(client, chat);
         let account = self.accounts.cached(client.bare_str()).flatten();
-        // An account that is not cached may have a mark, so the task loads it and checks. If too many of these background
-        // writes are running, there is no permit, and the mark stays.
-        if account.is_none_or(|one| one.states().has_unread_mark(chat.bare_str()))
-            && let Ok(permit) = self.record_permits.clone().try_acquire_owned()
-        {
-            let (this, client, chat) = (self.clone(), client.clone(), chat.clone());
-            tasks::spawn(async move {
-                let _permit = permit;
-                this.remove_unread_mark(&client, &chat).await;
-            });
+        // An account that is not cached may have a mark, so the task loads it and checks.
+        if account.is_none_or(|one| one.states().has_unread_mark(chat.bare_str())) {
+            self.remove_unread_mark_later(client.clone(), chat.clone());
         }
+    }
+
+    /// If too many background writes are running, the mark stays.
+    fn remove_unread_mark_later(self: &Arc<Self>, client: Jid, chat: Jid) {
+        let Ok(permit) = self.record_permits.clone().try_acquire_owned() else {
+            return;
+        };
+
+        let this = self.clone();
+        tasks::spawn(async move {
+            let _permit = permit;
+            let attempt = || this.remove_unread_mark(&client, &chat);
+            if let Err(error) = retry::while_transient(attempt).await {
+                tracing::warn!(account = client.bare_str(), %error, "cannot mark a conversation as read");
+            }
+        });
     }
 
     /// Examines a client's successful request to its own PEP service, for a chat that it has read (XEP-0490).
@@ -67,26 +76,24 @@ impl Push {
         let id = publish.and_then(|publish| publish.child("item", ns::PUBSUB)?.attr("id"));
         if let Some(chat) = id.and_then(|id| Jid::parse(id).ok()) {
             self.note_read(client, &chat);
-            self.remove_unread_mark(client, &chat).await;
+            if self.remove_unread_mark(client, &chat).await.is_err() {
+                self.remove_unread_mark_later(client.clone(), chat);
+            }
         }
     }
 
-    async fn remove_unread_mark(self: &Arc<Self>, client: &Jid, chat: &Jid) {
-        let account = self.accounts.load(&client.bare()).await.ok().flatten();
+    async fn remove_unread_mark(self: &Arc<Self>, client: &Jid, chat: &Jid) -> Result<(), Error> {
+        let account = self.accounts.load(&client.bare()).await?;
         if !account.is_some_and(|one| one.states().has_unread_mark(chat.bare_str())) {
-            return;
+            return Ok(());
         }
+
         let read = Change {
             read: Some(true),
             ..Change::default()
         };
-        let chat = chat.bare();
-        if let Err(error) = self
-            .change_state(client, &chat, read, Target::default())
+        self.change_state(client, &chat.bare(), read, Target::default())
             .await
-        {
-            tracing::warn!(account = client.bare_str(), %error, "cannot mark a conversation as read");
-        }
     }
 
     /// Changes the state of a conversation at the request of `client`, and updates the account's devices. Call it at the
