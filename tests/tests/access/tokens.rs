@@ -306,5 +306,20 @@ async fn a_result_names_the_fields_that_it_withholds() -> Result<()> {
         answer["result"]["name"] == "Team" && answer.get("withheld").is_none(),
         "{answer}"
     );
+
+    for (rights, is_withheld) in [
+        ("few --scope accounts:read", true),
+        ("more --scope accounts:read,groups:read", false),
+    ] {
+        let token = server.token(rights).await?;
+        let answer = server
+            .api(&token, "user-export?host=localhost", json!(null))
+            .await?
+            .json();
+        ensure!(
+            answer["result"]["groups_withheld"] == is_withheld,
+            "{answer}"
+        );
+    }
     Ok(())
 }

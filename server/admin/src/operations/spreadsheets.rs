@@ -103,6 +103,9 @@ inputs! {
 pub struct ExportedUsers {
     /// The CSV file's text.
     pub text: String,
+    /// True if the column of groups is empty because the token lacks the scope `groups:read`.
+    #[serde(default)]
+    pub groups_withheld: bool,
 }
 
 /// An address for the room of a new group, if the host has rooms. It has a random part, because a renamed group keeps its room,
@@ -321,7 +324,8 @@ impl Operation for UserExport {
             return Err(Failure::usage(what).hint("read them in pages with `eider user list`"));
         }
         let mut memberships = HashMap::<String, Vec<String>>::new();
-        if context.caller.has_scope("groups:read") {
+        let groups_withheld = !context.caller.has_scope("groups:read");
+        if !groups_withheld {
             for group in existing_groups(context, &self.host).await? {
                 tokio::task::yield_now().await;
                 for member in group.members {
@@ -340,6 +344,9 @@ impl Operation for UserExport {
         });
         let people = Vec::from_iter(people);
         let text = tasks::compute(move || spreadsheet::write(&people)).await?;
-        Ok(ExportedUsers { text })
+        Ok(ExportedUsers {
+            text,
+            groups_withheld,
+        })
     }
 }

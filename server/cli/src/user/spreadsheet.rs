@@ -212,6 +212,10 @@ fn preview_matching(found: &ImportedUsers) {
 
 pub async fn export(global: &Global, Export { host }: Export) -> Result<(), Failure> {
     let list = ask(global, UserExport { host }).await?;
+    if list.groups_withheld {
+        output::warn("the result omits groups, because the token lacks the scope groups:read");
+    }
+
     output::result(global, &list, list.text.trim_end());
     Ok(())
 }
