@@ -109,15 +109,22 @@ pub struct RoomMembership {
     pub delivered: Position,
 }
 
-/// The statement of [`Rooms::room_memberships`]. `newest` is an engine's expression for the newest position of the room `r.id`.
-pub(crate) fn memberships(newest: &str) -> String {
+/// The selection of [`Rooms::room_memberships`].
+pub(crate) const MEMBERSHIP_PAGE: &str =
+    "(a.nodes IS NOT NULL OR (NOT $2 AND a.affiliation IN ('owner', 'admin', 'member')))
+    AND r.name || '@' || r.service > $3 ORDER BY address LIMIT $4";
+/// The selection of [`Rooms::room_subscription`].
+pub(crate) const ONE_SUBSCRIPTION: &str =
+    "a.nodes IS NOT NULL AND a.room = (SELECT id FROM room WHERE service = $2 AND name = $3)";
+
+/// Reads memberships of the JID `$1`. `newest` is an engine's expression for the newest position of the room `r.id`.
+pub(crate) fn memberships(newest: &str, selection: &str) -> String {
     format!(
         "SELECT r.id, r.name, r.config, r.subject, r.public, r.persistent, r.created_at,
                 a.jid, a.affiliation, a.nick, a.reason, a.hats, a.since, a.nodes, a.subscribed_after,
                 r.name || '@' || r.service AS address, coalesce({newest}, o.pos_floor), o.pos_floor, a.delivered
          FROM room_affiliation a JOIN room r ON r.id = a.room JOIN archive_owner o ON o.owner = r.id
-         WHERE a.jid = $1 AND (a.nodes IS NOT NULL OR (NOT $2 AND a.affiliation IN ('owner', 'admin', 'member')))
-         AND r.name || '@' || r.service > $3 ORDER BY address LIMIT $4"
+         WHERE a.jid = $1 AND {selection}"
     )
 }
 
@@ -298,6 +305,14 @@ pub trait Rooms: Sql {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error>;
+
+    /// An account's membership of one room, if it is subscribed to it.
+    async fn room_subscription(
+        &self,
+        service: &str,
+        name: &str,
+        jid: &str,
+    ) -> Result<Option<RoomMembership>, Error>;
 
     /// The affiliation rows of these rooms' owners, whose contact policies apply, and any row for `domain` as a whole. Together
     /// with an account's own row, they decide whether that account may read the room's archive.

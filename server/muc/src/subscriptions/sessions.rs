@@ -65,6 +65,14 @@ pub enum Follow {
 }
 
 impl Follow {
+    /// The one room to read again, unless the session has so many `seats` that a change can displace or admit another room.
+    fn only_room(&self, seats: usize) -> Option<&BareJid> {
+        match self {
+            Follow::Changed(room, _) if seats < SEATS_MAX as usize => Some(room),
+            _ => None,
+        }
+    }
+
     /// Whether the client needs no event about the start or end of its subscription to `room`: it has made the change itself, or
     /// it has just logged in and has yet to list its subscriptions.
     fn is_clients_own(&self, room: &BareJid, session: &SessionHandle) -> bool {
@@ -84,6 +92,13 @@ fn seats_of(session: &SessionHandle) -> Vec<Seat> {
 fn is_seat_of(seat: &Seat, membership: &RoomMembership) -> bool {
     seat.subscription
         .is_some_and(|subscribed| subscribed.room == membership.room.id.0)
+}
+
+/// Tells a client that its subscription has started, or else ended. An event without a nickname means the end.
+fn announce(session: &SessionHandle, room: &BareJid, membership: Option<&RoomMembership>) {
+    let nick = membership.and_then(|row| row.entry.nick.as_deref());
+    let event = subscriber_event(room, nick.is_some(), Some(session.bare.as_str()), nick);
+    let _ = session.mailbox.push(Delivery::copy(event));
 }
 
 impl Shared {
@@ -116,6 +131,27 @@ impl Shared {
             .collect())
     }
 
+    /// Like [`Shared::subscriptions_of`], but reads `only` one room if that is given.
+    async fn subscriptions_in(
+        &self,
+        account: &BareJid,
+        only: Option<&BareJid>,
+    ) -> Result<BTreeMap<BareJid, RoomMembership>, Error> {
+        let Some(room) = only else {
+            return self.subscriptions_of(account).await;
+        };
+        if !self.may_subscribe(account) || !self.limits(room.domain()).subscriptions {
+            return Ok(BTreeMap::new());
+        }
+
+        let name = room.localpart().unwrap_or_default();
+        let row = self
+            .storage
+            .room_subscription(room.domain(), name, account.as_str())
+            .await?;
+        Ok(BTreeMap::from_iter(row.map(|row| (room.clone(), row))))
+    }
+
     /// Where the replay starts for a session that has received everything up to `received`, and whether it leaves nothing out. It
     /// leaves out messages that have been deleted, and all but the newest `rooms.replay_messages`. Messages from before the
     /// subscription do not count as left out.
@@ -143,18 +179,22 @@ impl Shared {
     /// Returns the seats to report to their rooms: the new ones, and that of the room which `Follow::Changed` names.
     ///
     /// The turn limits how many sessions read the database at once. Seats without a subscription belong to joined rooms, and stay
-    /// as they are. A subscription is *replayable* if the archive has all its events. Every subscription has a nickname, so an
-    /// event without one announces its end.
+    /// as they are. A subscription is *replayable* if the archive has all its events.
     async fn update_seats(
         &self,
         session: &SessionHandle,
         reason: &Follow,
     ) -> Result<Vec<Seat>, Error> {
         let _turn = self.turns.following.turn().await;
-        let stored = self.subscriptions_of(&session.bare).await?;
+        let seats = seats_of(session);
+        let only = reason.only_room(seats.len());
+        let stored = self.subscriptions_in(&session.bare, only).await?;
+        let is_compared =
+            |seat: &Seat| only.is_none_or(|room| seat.address.bare_str() == room.as_str());
+
         // `old` ends up with the seats of ended subscriptions. `continuing` has the other subscriptions, by room id.
         let mut old = BTreeMap::new();
-        for seat in seats_of(session) {
+        for seat in seats.into_iter().filter(is_compared) {
             old.insert(seat.address.bare(), seat);
         }
         let (mut added, mut to_report) = (Vec::new(), Vec::new());
@@ -193,11 +233,13 @@ impl Shared {
         }
         session.with_seats(|seats| {
             seats.0.retain_mut(|seat| {
-                let Some(before) = seat.subscription else {
-                    return true;
-                };
-                seat.subscription = continuing.get(&before.room).copied();
-                seat.subscription.is_some()
+                if let Some(before) = seat.subscription
+                    && is_compared(seat)
+                {
+                    seat.subscription = continuing.get(&before.room).copied();
+                    return seat.subscription.is_some();
+                }
+                true
             });
             seats.0.extend_from_slice(&added);
             session.changed();
@@ -205,10 +247,7 @@ impl Shared {
         for seat in old.values().chain(&added) {
             let room = seat.address.bare();
             if !reason.is_clients_own(&room, session) {
-                let nick = stored.get(&room).and_then(|row| row.entry.nick.as_deref());
-                let event =
-                    subscriber_event(&room, nick.is_some(), Some(session.bare.as_str()), nick);
-                let _ = session.mailbox.push(Delivery::copy(event));
+                announce(session, &room, stored.get(&room));
             }
         }
         to_report.append(&mut added);

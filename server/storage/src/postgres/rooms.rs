@@ -24,7 +24,7 @@ use super::archive_databases::erasure::record_removal;
 use super::conversations::LAST_POSITION;
 use super::pool::{PooledConnection, Statement};
 use super::{Postgres, flag, get, hooks, ids, scalar};
-use crate::rooms::{NO_ROOM, memberships};
+use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
     AccountId, Error, HookEvent, Position, RoomAffiliation, RoomFound, RoomGone, RoomMembership,
@@ -69,6 +69,12 @@ fn affiliation(row: &PgRow, first: usize) -> Result<RoomAffiliation, Error> {
         since: Position(get(row, first + 5)?),
         subscription: nodes.map(|nodes| RoomSubscription { nodes, after }),
     })
+}
+
+fn memberships_sql(selection: &str) -> AssertSqlSafe<String> {
+    // `LAST_POSITION` is 0 for an archive without rows. As NULL, it makes the query use the room's `floor` instead.
+    let newest = format!("nullif({LAST_POSITION}, 0)");
+    AssertSqlSafe(memberships(&newest, selection))
 }
 
 /// Reads a row of the query `memberships`: a room, the account's affiliation, the room's address, and three positions. `last` is
@@ -518,15 +524,26 @@ impl Rooms for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error> {
-        // `LAST_POSITION` is 0 for an archive without rows. As NULL, it makes the query use the room's `floor` instead.
-        let newest = format!("nullif({LAST_POSITION}, 0)");
-        let statement = sqlx::query(AssertSqlSafe(memberships(&newest)))
+        let statement = sqlx::query(memberships_sql(MEMBERSHIP_PAGE))
             .bind(jid)
             .bind(only_subscribed);
         let rows = self
             .all(statement.bind(after).bind(i64::from(limit)))
             .await?;
         rows.iter().map(membership).collect()
+    }
+
+    async fn room_subscription(
+        &self,
+        service: &str,
+        name: &str,
+        jid: &str,
+    ) -> Result<Option<RoomMembership>, Error> {
+        let statement = sqlx::query(memberships_sql(ONE_SUBSCRIPTION));
+        let rows = self
+            .all(statement.bind(jid).bind(service).bind(name))
+            .await?;
+        rows.first().map(membership).transpose()
     }
 
     async fn room_replay_start(

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, blob, execute, hooks, optional};
-use crate::rooms::{NO_ROOM, memberships};
+use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
     AccountId, Error, HookEvent, Position, RoomAffiliation, RoomFound, RoomGone, RoomMembership,
@@ -51,6 +51,13 @@ fn affiliation(row: &Row<'_>, first: usize) -> rusqlite::Result<RoomAffiliation>
         since: Position(row.get(first + 5)?),
         subscription: nodes.map(|nodes| RoomSubscription { nodes, after }),
     })
+}
+
+fn memberships_sql(selection: &str) -> String {
+    memberships(
+        "(SELECT max(pos) FROM archive WHERE owner = r.id)",
+        selection,
+    )
 }
 
 /// Reads a row of the `memberships` statement: the room, the affiliation, the room's address, the newest position of its archive,
@@ -441,11 +448,20 @@ impl Rooms for Sqlite {
         let (jid, after) = (jid.to_owned(), after.to_owned());
         self.read(move |c| {
             let values = params![jid, only_subscribed, after, limit];
-            // Both engines share this statement, apart from the expression for the newest position of the room `r`.
-            let sql = memberships("(SELECT max(pos) FROM archive WHERE owner = r.id)");
-            all(c, &sql, values, membership)
+            all(c, &memberships_sql(MEMBERSHIP_PAGE), values, membership)
         })
         .await
+    }
+
+    async fn room_subscription(
+        &self,
+        service: &str,
+        name: &str,
+        jid: &str,
+    ) -> Result<Option<RoomMembership>, Error> {
+        let values = [jid, service, name].map(str::to_owned);
+        self.read(move |c| optional(c, &memberships_sql(ONE_SUBSCRIPTION), values, membership))
+            .await
     }
 
     /// The position just before the room's newest `count` messages, or `after` if that is later.

@@ -97,6 +97,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("room_list", "by service: anyone may list public rooms"),
     ("room_create_with", "administrators only"),
     ("room_affiliation_of", "by the account's address"),
+    ("room_subscription", "by the account's address"),
     ("room_memberships", "by the account's address"),
     ("room_owners_and_domain", "internal, to decide who may read"),
     ("room_delivered", "by the account's address"),

@@ -293,6 +293,10 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     assert_eq!((all[1].delivered, all[1].last), (stored[1], stored[2]));
     let found = s.room_affiliation_of(SERVICE, "c", bob).await;
     assert_eq!(found.unwrap(), Some(subscriber));
+    for (name, expected) in [("a", None), ("c", all.get(1))] {
+        let found = s.room_subscription(SERVICE, name, bob).await;
+        assert_eq!(found.unwrap().as_ref(), expected);
+    }
     // Both the filter for subscriptions and the page after room `a` leave only room `c`.
     for (only_subscribed, after) in [(true, ""), (false, all[0].jid.as_str())] {
         let page = s.room_memberships(bob, only_subscribed, after, 1).await;
