@@ -5,7 +5,9 @@
 //! `outbound.outbox_seq`, and are deleted from there once they are confirmed.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use eider_base::fault;
@@ -15,6 +17,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{StreamCondition, StreamError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::ping;
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use crate::Shared;
@@ -36,6 +39,8 @@ const ACK_REQUEST_STANZAS: u64 = 200;
 /// After this many bytes, an acknowledgement is requested even if one is pending. Socket buffers can hold more than a slow server
 /// reads within the timeout, so it must find requests along the way.
 const ACK_REQUEST_BYTES: usize = 64 * 1024;
+/// The most progress pings whose answers are awaited. Together they span more bytes than socket buffers hold.
+const PROGRESS_PINGS_MAX: usize = 256;
 
 /// Whether the other server acknowledges (XEP-0198).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +60,18 @@ struct AckRequest {
     ping: Option<Expected>,
 }
 
+/// A ping within a burst to a server without XEP-0198. Its answer confirms nothing, but shows that the server is reading.
+struct ProgressPing {
+    /// How many stanzas had been sent.
+    sent: u64,
+    expected: Expected,
+}
+
+/// Any answer counts, even an error or a closed `oneshot` channel.
+fn is_answered(ping: &mut Expected, cx: &mut Context<'_>) -> bool {
+    ping.answer.poll_unpin(cx).is_ready()
+}
+
 /// Takes stanzas from the queues of a stream's domain pairs, and tracks which of them the remote server has confirmed.
 pub struct Sending {
     shared: Arc<Shared>,
@@ -71,6 +88,7 @@ pub struct Sending {
     next_request_at: Instant,
     next_request_after_sent: u64,
     bytes_since_request: usize,
+    progress_pings: VecDeque<ProgressPing>,
     /// Since when this side has been waiting for `<enabled/>`, or for an acknowledgement that confirms more stanzas.
     awaiting_answer_since: Option<Instant>,
 }
@@ -89,6 +107,7 @@ impl Sending {
             next_request_at: Instant::now(),
             next_request_after_sent: 0,
             bytes_since_request: 0,
+            progress_pings: VecDeque::new(),
             awaiting_answer_since: None,
         }
     }
@@ -179,13 +198,31 @@ impl Sending {
         if is_due && self.ack_request.is_none() && !self.unconfirmed.is_empty() {
             self.request_ack(writer, now);
         }
+
+        if self.bytes_since_request >= ACK_REQUEST_BYTES {
+            self.send_progress_ping(writer);
+        }
         self.sent > before
+    }
+
+    fn send_progress_ping(&mut self, writer: &mut Writer<Secure>) {
+        let Some(pair) = self.pairs.first() else {
+            return;
+        };
+        let expected = self.shared.answers.expect();
+        writer.send(ping::request(&expected.id, &pair.from, &pair.to).as_bytes());
+        self.bytes_since_request = 0;
+
+        if self.progress_pings.len() == PROGRESS_PINGS_MAX {
+            self.progress_pings.pop_front();
+        }
+        let sent = self.sent;
+        self.progress_pings
+            .push_back(ProgressPing { sent, expected });
     }
 
     /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
     fn request_ack(&mut self, writer: &mut Writer<Secure>, now: Instant) {
-        self.bytes_since_request = 0;
-
         let mut ping = None;
         if self.ack_support == AckSupport::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
@@ -201,6 +238,8 @@ impl Sending {
         } else {
             writer.send(Element::new("r", ns::SM).to_xml().as_bytes());
         }
+
+        self.bytes_since_request = 0;
         let sent = self.sent;
         self.ack_request = Some(AckRequest { sent, ping });
         self.awaiting_answer_since.get_or_insert(now);
@@ -250,18 +289,37 @@ impl Sending {
         Ok(())
     }
 
-    /// Waits for the answer to the ping, and confirms the stanzas that were sent before it.
+    /// Waits for the answer to a ping. If that replaces `<r/>`, confirms the stanzas that were sent before it.
     pub async fn answered(&mut self) {
-        match self
-            .ack_request
-            .as_mut()
-            .and_then(|request| request.ping.as_mut())
+        poll_fn(|cx| self.poll_answered(cx)).await;
+    }
+
+    fn poll_answered(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if let Some(AckRequest {
+            ping: Some(ping), ..
+        }) = &mut self.ack_request
+            && is_answered(ping, cx)
         {
-            // Any answer counts, even an error or a closed `oneshot` channel.
-            Some(ping) => drop((&mut ping.answer).await),
-            None => std::future::pending().await,
+            self.confirm_requested();
+            return Poll::Ready(());
         }
-        self.confirm_requested();
+
+        let mut pings = self.progress_pings.iter_mut();
+        let Some(index) = pings.position(|ping| is_answered(&mut ping.expected, cx)) else {
+            return Poll::Pending;
+        };
+        let read = self.progress_pings[index].sent;
+        self.progress_pings.drain(..=index);
+
+        // A server that has not reached the request yet is not ignoring it.
+        if self
+            .ack_request
+            .as_ref()
+            .is_some_and(|request| read <= request.sent)
+        {
+            self.awaiting_answer_since = Some(Instant::now());
+        }
+        Poll::Ready(())
     }
 
     fn confirm_requested(&mut self) {
@@ -334,6 +392,7 @@ impl Sending {
     /// Frees the memory left over from a burst.
     pub fn shrink(&mut self) {
         self.unconfirmed.shrink_to_fit();
+        self.progress_pings.shrink_to_fit();
     }
 
     /// Requeues the unconfirmed stanzas when the stream ends. `why` is reported to its pairs if the stream made no progress.

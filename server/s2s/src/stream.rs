@@ -79,7 +79,7 @@ pub struct Stream {
     /// When to close the stream, so that the remote server reconnects to the cluster member that now serves its domain.
     close_at: Option<Instant>,
     last_used: Instant,
-    /// When the write buffer was last flushed or stopped being empty, or the peer confirmed stanzas during a write.
+    /// When the write buffer was last flushed or stopped being empty, or the peer showed progress during a write.
     last_written: Instant,
     /// While closing: the deadline for the last acknowledgements, and the error condition to send.
     closing: Option<(Instant, Option<StreamCondition>)>,
@@ -218,7 +218,7 @@ impl Stream {
                 () = self.intake.lanes.next() => self.on_handled(),
                 received = reader.received(), if may_read => self.on_read(received?).await?,
                 () = handle.wake.notified() => {}
-                () = self.sending.answered() => {}
+                () = self.sending.answered() => self.on_progress(Instant::now()),
                 checked = next_checked(&mut self.checks) => self.on_checked(checked)?,
                 () = &mut timer => {}
                 _ = changes.changed() => {}
@@ -465,13 +465,19 @@ impl Stream {
         Ok(())
     }
 
-    /// A peer that confirms more stanzas is reading, even if the socket has no room yet, so the write timeout starts again.
+    /// The peer is reading, even if the socket has no room yet, so the write timeout starts again.
+    fn on_progress(&mut self, now: Instant) {
+        if self.channel.writer.waiting() > 0 {
+            self.last_written = now;
+        }
+    }
+
     fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
         let before = self.sending.confirmed();
         self.sending.on_acknowledged(element, now)?;
 
-        if self.sending.confirmed() > before && self.channel.writer.waiting() > 0 {
-            self.last_written = now;
+        if self.sending.confirmed() > before {
+            self.on_progress(now);
         }
         Ok(())
     }
