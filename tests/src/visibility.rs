@@ -159,19 +159,26 @@ async fn live(life: &mut Life<'_>, seed: u64, options: &Options) -> Result<()> {
     for step in opening(&random) {
         life.take(step).await?;
     }
-    for step in first_deletion(&random) {
-        if options.allows(step.kind) {
-            life.take(step).await?;
-        }
-    }
+    take_allowed(life, first_deletion(&random), options).await?;
     for phase in phases(seed, options) {
         play(life, &phase, &random, options).await?;
     }
     // A life ends with a message to each room, and with everybody logging in to fetch offline messages.
-    for step in closing(&random).filter(|step| options.allows(step.kind)) {
-        life.take(step).await?;
-    }
+    take_allowed(life, closing(&random), options).await?;
     life.check_end().await
+}
+
+async fn take_allowed(
+    life: &mut Life<'_>,
+    steps: impl IntoIterator<Item = Step>,
+    options: &Options,
+) -> Result<()> {
+    for step in steps {
+        if options.allows(step.kind) {
+            life.take(step).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Draws and takes the steps of one phase. Follow-ups count towards its length.
@@ -183,30 +190,49 @@ async fn play(
 ) -> Result<()> {
     ensure!(!phase.kinds.is_empty(), "the options leave no kind of step");
     let length = usize::from(options.steps).div_ceil(PHASES);
-    let end = life.steps.len() + length;
+    let start = life.steps.len();
 
     // The draws are limited, because a phase can run out of possible steps.
     for _ in 0..length * 10 {
         let kind = phase.kinds[random.below(phase.kinds.len() as u64) as usize];
-        // Most draws make no sense, such as leaving a room that one is not in. `take` skips those and returns false.
-        for attempt in 0..20 {
-            let mut step = Step::draw(kind, random);
-            if attempt < 15 {
-                step.room = phase.room;
-            }
+        try_kind(life, kind, phase.room, random, options).await?;
+        if life.steps.len() >= start + length {
+            break;
+        }
+    }
 
-            if life.take(step).await? {
-                for next in follow_ups(step, random) {
-                    if options.allows(next.kind) {
-                        life.take(next).await?;
-                    }
-                }
-                break;
-            }
+    // Add the kinds of the theme that chance has left out.
+    for name in phase.theme.split(' ') {
+        let is_taken = life.steps.iter().any(|step| step.kind.name == name);
+        if !is_taken && let Some(kind) = phase.kinds.iter().find(|kind| kind.name == name) {
+            try_kind(life, kind, phase.room, random, options).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes one step of a kind, preferably in `room`. Most draws make no sense, such as leaving a room that one is not in.
+async fn try_kind(
+    life: &mut Life<'_>,
+    kind: &'static Kind,
+    room: RoomId,
+    random: &Seeded,
+    options: &Options,
+) -> Result<()> {
+    let start = life.steps.len();
+    for attempt in 0..20 {
+        let mut step = Step::draw(kind, random);
+        if attempt < 15 {
+            step.room = room;
         }
 
-        if life.steps.len() >= end {
-            break;
+        // Refused joins must not fill the life.
+        if life.steps.len() < start + 4 {
+            let joins = preparations(step, &life.model, random);
+            take_allowed(life, joins, options).await?;
+        }
+        if life.take(step).await? {
+            return take_allowed(life, follow_ups(step, random), options).await;
         }
     }
     Ok(())

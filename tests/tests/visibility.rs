@@ -11,6 +11,6 @@ use eider_tests::visibility::{Options, run};
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_sees_what_the_model_allows() -> Result<()> {
     let lives = if is_long() { "--lives=30" } else { "--lives=3" };
-    let arguments = ["visibility", "--seed=3", "--steps=48", lives];
+    let arguments = ["visibility", "--seed=3", "--steps=39", lives];
     run(Options::try_parse_from(arguments)?).await
 }

@@ -250,6 +250,12 @@ impl Life<'_> {
             let found = self.allowed_in(&event, FIRST[1], Route::Hook)?;
             self.received.extend(found);
         }
+        // Until this life has a bot, the hook is that of an earlier life, and the model allows it nothing.
+        let bot = self.model.bot.unwrap_or_default();
+        for event in std::mem::take(&mut records.bot_events) {
+            let found = self.allowed_in(&event, bot, Route::BotHook)?;
+            self.received.extend(found);
+        }
         for push in std::mem::take(&mut records.notifications) {
             let text = push.to_string();
             let is_for = |one: &Person| push["account"] == self.names.jid(*one);
@@ -290,6 +296,10 @@ impl Life<'_> {
             let message = json!({ "to": self.names.jid(person), "body": SENTINEL });
             self.site.call(Host::A, "message-send", message).await?;
             required.extend(self.required(person, Route::Push));
+        }
+        if let Some(bot) = self.model.bot {
+            required.extend(self.required(bot, Route::BotHook));
+            self.count(bot, Route::BotHook);
         }
         self.count(FIRST[1], Route::Hook);
         LOCALS.for_each(|person| self.count(person, Route::Push));

@@ -188,6 +188,7 @@ pub struct Receipt {
     /// Delivery as an occupant.
     pub live: Verdict,
     pub push: Verdict,
+    pub bot_hook: Verdict,
     /// The route by which it must arrive as soon as the person is online.
     pub due_by: Option<Route>,
 }
@@ -255,6 +256,8 @@ pub struct Model {
     pub profiles: BTreeMap<ValueId, Profile>,
     /// Whether host B is isolated from the other local host.
     pub is_isolated: bool,
+    /// The person whose messages go to a hook instead of offline delivery.
+    pub bot: Option<Person>,
     /// For each host, whether the blocking feature is turned off.
     pub without_blocking: [bool; 3],
     /// Who is on the ban list of host A.
@@ -274,6 +277,10 @@ impl Model {
 
     pub fn is_enabled(&self, person: Person) -> bool {
         self.exists(person) && self.accounts[person].status != Status::Disabled
+    }
+
+    pub fn is_bot(&self, person: Person) -> bool {
+        self.bot == Some(person)
     }
 
     pub fn exists(&self, person: Person) -> bool {

@@ -1,4 +1,4 @@
-//! The programs that the server calls: a push service, the hook of host B, and a `room_join` filter.
+//! The programs that the server calls: a push service, the hook of host B, a `room_join` filter, and a bot's hook.
 
 use super::*;
 use crate::harness::Webhook;
@@ -8,13 +8,23 @@ use crate::harness::Webhook;
 pub struct Records {
     pub notifications: Vec<Value>,
     pub hook_events: Vec<String>,
+    pub bot_events: Vec<String>,
     /// The filter refuses every request that names one of these addresses.
     pub filtered: Vec<String>,
 }
 
 pub type SharedRecords = Arc<parking_lot::Mutex<Records>>;
 
-/// One URL serves all three.
+pub async fn serve_bot(mut webhook: Webhook, records: SharedRecords) {
+    loop {
+        if let Ok(call) = webhook.call().await {
+            let event = call.answer(200, "");
+            records.lock().bot_events.push(event.to_string());
+        }
+    }
+}
+
+/// One URL serves all but the bot.
 pub async fn serve(mut webhook: Webhook, records: SharedRecords) {
     loop {
         let Ok(call) = webhook.call().await else {

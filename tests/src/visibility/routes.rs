@@ -40,6 +40,8 @@ pub enum Route {
     Push,
     /// A request to a webhook.
     Hook,
+    /// A request to the hook for the reader's own messages.
+    BotHook,
     Archive,
     Search,
     Conversations,

@@ -197,7 +197,9 @@ impl Model {
                 receipts[to].copy = arrives;
                 let is_muted = self.settings_of(to, Address::Person(author)).is_muted;
                 receipts[to].push = arrives & must_if(is_new) & !is_muted & self.is_enabled(to);
-                receipts[to].due_by = (arrives == Must).then_some(Delivery);
+                let is_delivered = !self.is_bot(to) || self.is_online(to);
+                receipts[to].due_by = (arrives == Must && is_delivered).then_some(Delivery);
+                receipts[to].bot_hook = arrives & self.is_bot(to);
                 // The hook gets the messages from and to host B. It may also get one from B that does not arrive.
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
             }
@@ -232,7 +234,8 @@ impl Model {
         let mention = reads & is_known & message.mentions_everybody & by_policy;
         // A mention is required only if the test can wait for it. For a local person, a later ping shows that it has been
         // handled. No ping can follow a mention to a remote server, so a remote person must be online to receive it.
-        let is_awaited = person != author && (is_local(person) || self.is_online(person));
+        let has_backlog = is_local(person) && !self.is_bot(person);
+        let is_awaited = person != author && (has_backlog || self.is_online(person));
         let (due_by, is_required) = match is_subscribed {
             true => (Subscription, reads == Must),
             false => (Mention, mention == Must && is_awaited),
@@ -244,6 +247,7 @@ impl Model {
         let push = push & (is_exempt | !self.excludes(person, HOST[author]));
         Receipt {
             copy: mention & May,
+            bot_hook: mention & May & self.is_bot(person),
             live: standing.occupancy & self.reaches_room(person, id) & by_policy,
             push: push & must_if(message.original.is_none()),
             due_by: (is_required && standing.occupancy == MustNot).then_some(due_by),
@@ -329,6 +333,7 @@ impl Model {
         let is_open = |to| self.reaches(message.author, to);
         let verdict = match (route, message.to) {
             (Hook, _) => message.hook,
+            (BotHook, _) => receipt.bot_hook,
             // A waiting notification can still show a text that the archives have lost. It is required only for the latest
             // message, and only if no step since then can have replaced or cancelled it (`push_replaced_at`).
             (Push, _) => receipt.push & must_if(value > self.push_replaced_at && is_latest()),
@@ -413,12 +418,12 @@ impl Model {
         let standing = room.people[reader];
         // A member through their domain may have the room in the list. Their own membership or subscription requires it.
         let listed = (May & (room.rank(reader) >= Rank::Member)) | standing.since.is_some();
-        // The list belongs to the account and not to a session. So a room with a password is required there only for a
+        // The list belongs to the account and not to a session. So a room with a password is there only for a
         // subscriber or an owner, and being an occupant is not enough.
         let needs_occupancy = room.password.is_some()
             && standing.subscribed.is_none()
             && standing.rank != Rank::Owner;
-        self.may_read_archived(reader, id, value) & listed & must_if(!needs_occupancy)
+        self.may_read_archived(reader, id, value) & listed & !needs_occupancy
     }
 
     /// Whether a value of a profile appears. `stored` says that the server has it, `served` that the reader can also reach its

@@ -22,8 +22,10 @@ pub struct Site {
     remote: Server,
     token: String,
     remote_token: String,
-    /// For each local host, a token that can read only its archives.
-    archive_tokens: Vec<String>,
+    /// For each local host, a token that is limited to it.
+    tenant_tokens: Vec<String>,
+    /// The `[[hooks]]` sections of the filter and the bot. The last one lacks its `account`.
+    hook_sections: String,
     /// The push notifications and hook events that have arrived, and the addresses that the filter must refuse.
     pub records: SharedRecords,
     /// The number of the next life, which keeps its names apart from those of other lives.
@@ -55,14 +57,15 @@ fn federation(hosts: &[Host], other: &Server) -> Result<String> {
 impl Site {
     pub async fn start(members: Option<u8>) -> Result<Self> {
         let hooks = Webhook::start().await?;
+        let bot = Webhook::start().await?;
+        let gate = hooks.section("gate", "filters = ['room_join']\non_failure = 'refuse'");
         let far = Host::Remote.domain();
         // Each side's configuration needs the other's port. The remote server is therefore only planned here, and started below.
         let remote = Server::plan(Eider, &format!("[[hosts]]\nname = '{far}'\n[federation]"))?;
         let config = format!(
-            "archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{}\
+            "archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{gate}\
              [[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['sender', 'text', 'badge']",
             federation(&[Host::Remote], &remote)?,
-            hooks.section("gate", "filters = ['room_join']\non_failure = 'refuse'"),
             hooks.url
         );
         let cluster = members.map(|n| Cluster::start(n, &config)).transpose()?;
@@ -75,7 +78,8 @@ impl Site {
         let mut site = Self {
             token: members[0].token("root --scope all").await?,
             remote_token: remote.token("root --scope all").await?,
-            archive_tokens: Vec::new(),
+            tenant_tokens: Vec::new(),
+            hook_sections: gate + &bot.section("bot", "events = ['message']"),
             records: Arc::default(),
             lives: AtomicUsize::new(1),
             unchecked_routes: Vec::new(),
@@ -87,7 +91,17 @@ impl Site {
         };
         site.add_hosts(&hooks.url).await?;
         site.receivers.spawn(serve(hooks, site.records.clone()));
+        site.receivers.spawn(serve_bot(bot, site.records.clone()));
         Ok(site)
+    }
+
+    /// Makes an account the only bot.
+    pub async fn set_bot(&self, jid: &str) -> Result<()> {
+        for member in &self.members {
+            member.change_config(&format!("{}account = '{jid}'", self.hook_sections))?;
+            member.command(&["reload".to_owned()], "").await?;
+        }
+        Ok(())
     }
 
     /// Creates the ban list, and adds the hosts A and B. They are stored in the database instead of the configuration file, so
@@ -104,8 +118,8 @@ impl Site {
             options["rooms.history"] = 200.into();
             let arguments = json!({ "host": host, "no_dns": true, "options": options });
             self.call(Host::A, "host-add", arguments).await?;
-            let rights = format!("{host} --scope archive:read --host {host}");
-            self.archive_tokens
+            let rights = format!("{host} --scope archive:read,messages:write --host {host}");
+            self.tenant_tokens
                 .push(self.members[0].token(&rights).await?);
         }
         let events = ["message", "room_message"];
@@ -129,11 +143,21 @@ impl Site {
         Ok(())
     }
 
+    /// Calls the API with the token of a local host.
+    pub async fn tenant_api(
+        &self,
+        host: Host,
+        operation: &str,
+        arguments: Value,
+    ) -> Result<Answer> {
+        let token = &self.tenant_tokens[host as usize];
+        self.members[0].api(token, operation, arguments).await
+    }
+
     /// Reads the archive of an account or a room with the token of a host. Returns each row, or else the refusal.
     pub async fn read_archive(&self, host: Host, verb: &str, of: String) -> Result<Vec<String>> {
         let query = format!("{verb}?account={of}&reason=test&limit=1000");
-        let token = &self.archive_tokens[host as usize];
-        let answer = self.members[0].api(token, &query, Value::Null).await?;
+        let answer = self.tenant_api(host, &query, Value::Null).await?;
         ensure!(answer.status < 500, "{verb}: {}", answer.body);
         let result = answer.json()["result"].take();
         let rows = result["messages"].as_array();

@@ -61,7 +61,7 @@ pub static KINDS: &[Kind] = kinds![
     messages::chat 6 Chat, messages::say 14 Room, messages::edit 3 Room, messages::retract 4 Room, messages::moderate 4 All,
     messages::clear 2 Room, messages::forget 2 Chat, conversations::arrange 6 All,
     profiles::card 3 Profile, profiles::publish 4 Profile, profiles::restrict 2 Profile, profiles::assign 4 Profile,
-    profiles::node 2 Profile,
+    profiles::node 2 Profile, accounts::upload 3 Nothing, accounts::bot 4 Nothing,
 ];
 
 /// The kinds after which a queued push notification must still be sent. Any other kind may replace or cancel it.
@@ -139,11 +139,27 @@ impl Step {
     }
 }
 
+/// The joins that a step needs, because a moderator and another occupant rarely meet by chance.
+pub fn preparations(step: Step, model: &Model, random: &Seeded) -> Vec<Step> {
+    if !["kick", "voice"].contains(&step.kind.name) {
+        return Vec::new();
+    }
+
+    let join = |who| Step {
+        // Give the password, and use one's own nickname.
+        on: true,
+        pick: 1,
+        ..Step::named("join", who, step.room, random)
+    };
+    vec![join(rooms::manager(model, step)), join(step.whom)]
+}
+
 /// The steps that put a step's effect to the test, if chance would rarely draw them.
 pub fn follow_ups(step: Step, random: &Seeded) -> Vec<Step> {
     let names: &[&str] = match step.kind.name {
         "voice" => &["say", "leave", "join", "say"],
         "kick" => &["say"],
+        "bot" => &["chat"],
         "disable" if step.on => &["chat"],
         _ => &[],
     };

@@ -12,7 +12,7 @@ const THEMES: [&str; 9] = [
     "say join affiliate register banlist filter invite logout",
     "say group subscribe arrange blockroom disable assign",
     "say chat affiliate remove destroy restart logout isolate",
-    "chat block blocking logout forget arrange disable assign",
+    "chat block blocking logout forget arrange disable assign bot upload",
     "card publish restrict assign node contact block",
 ];
 /// Every phase has these, so that a life does not run out of people and rooms.
@@ -23,6 +23,8 @@ pub const PHASES: usize = 3;
 pub struct Phase {
     /// Each kind as often as its weight says.
     pub kinds: Vec<&'static Kind>,
+    /// The names of its theme's kinds.
+    pub theme: &'static str,
     /// The room that its steps try first.
     pub room: RoomId,
 }
@@ -60,7 +62,7 @@ pub fn phases(seed: u64, options: &Options) -> Vec<Phase> {
         } else {
             random.below(GROUP_ROOM as u64) as usize
         };
-        phases.push(Phase { kinds, room });
+        phases.push(Phase { kinds, theme, room });
     }
     phases
 }

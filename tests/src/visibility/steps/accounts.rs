@@ -157,6 +157,16 @@ pub async fn reuse(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.log_in(&[step.who]).await
 }
 
+/// A life has one bot at most, because changing the hook's account discards its waiting events.
+pub async fn bot(life: &mut Life<'_>, step: Step) -> Result<()> {
+    require!(is_local(step.who) && life.model.is_online(step.who) && life.model.bot.is_none());
+    // `whom` writes to the bot next.
+    require!(step.whom != step.who && life.model.is_online(step.whom));
+    life.narrate("$who becomes a bot");
+    life.model.bot = Some(step.who);
+    life.site.set_bot(&life.names.jid(step.who)).await
+}
+
 pub async fn isolate(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(std::mem::replace(&mut life.model.is_isolated, step.on) != step.on);
     life.narrate("host B is [isolated|no longer isolated]");
@@ -191,4 +201,19 @@ pub async fn restart(life: &mut Life<'_>, step: Step) -> Result<()> {
     // This changes nothing. It only waits until the rooms of host A apply the ban list again.
     rooms::update_ban_list(life, None).await?;
     life.log_in(&online).await
+}
+
+/// A backend requests an upload slot for `who`, with the token of `whom`'s host.
+pub async fn upload(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let Step { who, whom, .. } = step;
+    require!(is_local(whom));
+    life.narrate("the token of $whom's host requests an upload slot for $who");
+
+    let fields = json!({ "account": life.names.jid(who), "name": "file", "bytes": 1 });
+    let answer = life
+        .site
+        .tenant_api(HOST[whom], "upload-create", fields)
+        .await?;
+    let verdict = Must & (HOST[who] == HOST[whom]) & life.model.is_enabled(who);
+    life.judge(verdict, answer.status == 200).map(drop)
 }

@@ -26,12 +26,16 @@ use super::*;
 
 pub const MUC: &str = "http://jabber.org/protocol/muc";
 
-/// Selects and returns the actor: the room's highest-ranking online user, or the step's random
-/// person if the step tries something that should be refused (`tries_forbidden`).
+/// The room's highest-ranking online user, or the step's random person if the step tries something that should be refused.
+pub fn manager(model: &Model, step: Step) -> Person {
+    let online = EVERYBODY.filter(|one| !step.tries_forbidden && model.is_online(*one));
+    let highest = online.max_by_key(|one| model.rooms[step.room].rank(*one));
+    highest.unwrap_or(step.who)
+}
+
+/// Makes the [`manager`] the actor, and returns that person.
 pub fn choose_manager(life: &mut Life<'_>, step: Step) -> Person {
-    let online = EVERYBODY.filter(|one| !step.tries_forbidden && life.model.is_online(*one));
-    let highest = online.max_by_key(|one| life.model.rooms[step.room].rank(*one));
-    life.step.who = highest.unwrap_or(step.who);
+    life.step.who = manager(&life.model, step);
     life.step.who
 }
 
