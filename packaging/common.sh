@@ -79,6 +79,7 @@ require_compilers() {
     target=$machine-unknown-linux-gnu
     require_cargo
     require cc build-essential
+    require make make
     if [ "$machine" != "$(uname -m)" ]; then
         compiler=$machine-linux-gnu-gcc
         require "$compiler" "gcc-${machine/_/-}-linux-gnu, with libc6-dev-$1-cross"
