@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use eider_tests::harness::Cluster;
+use eider_tests::scripts::client::TIMEOUT;
 use eider_tests::scripts::run::PASSWORD;
 use sqlx::{Connection, Executor, PgConnection};
 
@@ -38,7 +39,8 @@ async fn a_client_that_binds_during_a_move_keeps_its_stream() -> Result<()> {
         lock.execute("COMMIT").await?;
         Ok(())
     };
-    tokio::try_join!(client.bind("late"), attempt_move)?;
+    let both = async { tokio::try_join!(client.bind("late"), attempt_move) };
+    tokio::time::timeout(TIMEOUT, both).await??;
 
     pin(&cluster, &account, 1).await?;
     client.barrier().await?;
