@@ -4,6 +4,7 @@
 //! most clients would give up halfway. So once a queue is long, logins wait here before their first statement. Until this line
 //! is empty again, only as many begin as keep the pools busy.
 
+mod line;
 mod pace;
 
 use std::time::{Duration, SystemTime};
@@ -12,9 +13,9 @@ use eider_base::clock;
 use eider_base::metrics::{Counted, Level, Metrics};
 use eider_storage::PoolState;
 use futures_util::future::BoxFuture;
-use tokio::sync::{Mutex, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
+use self::line::Line;
 use self::pace::Pace;
 
 /// The limit's name in metrics.
@@ -23,10 +24,7 @@ pub const LIMIT_NAME: &str = "database_queue";
 /// A line forms when a statement would wait this long for its connection.
 pub const QUEUE_DELAY_MAX: Duration = Duration::from_millis(200);
 /// A login that has waited this long is refused. Waiting absorbs a burst, and is cheaper than the client's next attempt.
-const WAIT_MAX: Duration = Duration::from_secs(5);
-/// Additional logins are refused at once.
-const WAITING_MAX: usize = 2_000;
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const WAIT_MAX: Duration = Duration::from_secs(8);
 /// With this many waiting statements for each connection, a pool hardly ever runs idle.
 const SATURATED_TURNS: u32 = 3;
 /// The statements in the login pool of a client with contacts and rooms.
@@ -36,7 +34,7 @@ const SLOW_SEARCH_FACTOR: u32 = 16;
 /// For this long, a session's requests count as part of its login.
 const CATCH_UP_TIME: Duration = Duration::from_secs(30);
 /// The most sessions that catch up at once while logins wait, for each connection of the login pool.
-const CATCHING_UP_PER_CONNECTION: u32 = 6;
+const CATCHING_UP_PER_CONNECTION: u32 = 3;
 /// An archive query counts as at most this many ordinary ones, so that a few slow searches keep nobody out.
 const ARCHIVE_WEIGHT_MAX: u32 = 4;
 
@@ -58,10 +56,10 @@ pub fn queue_delay(pools: &[PoolState]) -> Duration {
 
 /// Counts the request of a new session while it runs. The pools do not show work that waits in a room, on another member or for
 /// the CPU.
-pub fn count_catching_up<T: 'static>(
+pub fn count_catching_up<T: Send + 'static>(
     metrics: &Metrics,
     bound_at: SystemTime,
-    request: BoxFuture<'static, T>,
+    mut request: BoxFuture<'static, T>,
 ) -> BoxFuture<'static, T> {
     if clock::now() > bound_at + CATCH_UP_TIME {
         return request;
@@ -69,7 +67,11 @@ pub fn count_catching_up<T: 'static>(
 
     let counted = Counted::new(&metrics.sessions_catching_up);
     Box::pin(async move {
-        let _counted = counted;
+        if let Ok(outcome) = timeout(WAIT_MAX, &mut request).await {
+            return outcome;
+        }
+        // It is stuck, for example in a filter, and must keep nobody else out.
+        drop(counted);
         request.await
     })
 }
@@ -105,8 +107,8 @@ impl LoginQueue {
         Self {
             catching_up,
             has_session,
-            new: Line::new(),
-            returning: Line::new(),
+            new: Line::default(),
+            returning: Line::default(),
             pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
         }
     }
@@ -147,36 +149,6 @@ impl LoginQueue {
 
         let safe_interval = login.turn_time * STATEMENTS_PER_LOGIN / login.connections_max.max(1);
         self.pace.lock().try_admit(safe_interval, Instant::now())
-    }
-}
-
-struct Line {
-    places: Semaphore,
-    /// The first login in the line holds this fair lock while it watches the queues.
-    front: Mutex<()>,
-}
-
-impl Line {
-    fn new() -> Self {
-        Self {
-            places: Semaphore::new(WAITING_MAX),
-            front: Mutex::new(()),
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        self.places.available_permits() == WAITING_MAX
-    }
-
-    async fn pass(&self, try_admit: impl Fn() -> bool) -> bool {
-        let Ok(_place) = self.places.try_acquire() else {
-            return false;
-        };
-        let _front = self.front.lock().await;
-        while !try_admit() {
-            sleep(POLL_INTERVAL).await;
-        }
-        true
     }
 }
 
@@ -222,7 +194,7 @@ mod tests {
     async fn a_full_line_refuses_at_once() {
         let queue = queue();
         let busy = || vec![pool("login", 100, 0)];
-        let mut waiting: Vec<_> = (0..=WAITING_MAX)
+        let mut waiting: Vec<_> = (0..=line::WAITING_MAX)
             .map(|_| unconstrained(queue.wait("new", &busy)).boxed())
             .collect();
         let outcomes: Vec<_> = waiting
