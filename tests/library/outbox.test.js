@@ -68,6 +68,8 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
 
   test("a first message is not sent again if the archive refuses the check", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
+    // The copy of her own message would prove that it is stored, so ask for plain carbons.
+    await anna.chat.request("set", { name: "enable", attrs: { xmlns: "urn:xmpp:carbons:2" } });
     const refuse = (name, frame, error) =>
       queueMicrotask(() => anna.receive(`<${name} type='error' ${frame.match(/ id="[^"]+"/)[0]}>${error}</${name}>`));
     let copies = 0;
