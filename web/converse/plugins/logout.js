@@ -12,10 +12,19 @@ async function clear(store) {
     await Promise.all(keys.filter((key) => !KEPT.test(key)).map((key) => store.removeItem(key)));
 }
 
+/** Eider's own page would otherwise stay logged in. */
+function clearOwnPage() {
+    localStorage.removeItem('eiderAccount');
+    return new Promise((resolve) => {
+        const request = indexedDB.deleteDatabase('eider-chat');
+        request.onsuccess = request.onerror = request.onblocked = resolve;
+    });
+}
+
 /** @param {import('./common.js').Converse} converse */
 export function clearAtLogout(converse) {
     converse.api.listen.on('logout', () => {
         // The next user must find neither the password in the form nor the recent chats.
-        Promise.all(Object.values(converse.storage).map(clear)).finally(() => location.replace(location.pathname));
+        Promise.all([...Object.values(converse.storage).map(clear), clearOwnPage()]).finally(() => location.replace(location.pathname));
     });
 }
