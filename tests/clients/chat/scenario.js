@@ -1,248 +1,249 @@
-// Juliet uses /chat as her everyday app: recent chats, names, encrypted messages, installation, outages, muting and Web Push.
+// Juliet uses /chat as her everyday app: the list, messages and their changes, outages, notifications and logging out.
 import assert from "node:assert/strict";
-import { inspect } from "./admin.js";
+import { ORIGIN, checkWindows, env, finish, step, storedData, watch } from "./browser.js";
+import { CHATS, MESSAGES, items, visit } from "./chat.js";
 import {
-  ORIGIN, chatDialog, click, enterChat, env, finish, freshWindow, logOut, login, say, shows, step, storedData,
-} from "./browser.js";
+  WEB_PUSH, allowNotifications, closeDeadSockets, closeTab, endOutage, newTab, notification, pushes, registrations, startOutage,
+} from "./device.js";
 import { person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
-const { configure, eider, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
-const { startWebPush } = await import(`${process.cwd()}/../push/web-push.js`);
+const { configure, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
 
 const [ROMEO, JULIET, ROOM] = [env.EIDER_ROMEO, env.EIDER_JULIET, `verona@conference.${env.EIDER_HOST}`];
-const recent = (jid) => `.recent-chats button[title="${jid}"]`;
+const NAME = "Romeo Montague";
+const REQUESTS = items("Invitations and requests");
+const BUDGET_BYTES = 150_000;
 
-await configure([{ kind: "webpush", networks: ["127.0.0.1"] }]);
-await succeed("user", "profile", ROMEO, "--name", "Romeo Montague");
+await configure(WEB_PUSH);
+await succeed("user", "profile", ROMEO, "--name", NAME);
 await succeed("user", "profile", JULIET, "--name", "Juliet Capulet");
 await succeed("group", "add", `Verona@${env.EIDER_HOST}`, ROMEO, JULIET, "--room", ROOM);
 const [romeo, laptop] = [await person("chat-romeo"), await person("chat-juliet")];
-await romeo.join(ROOM, "Romeo Montague");
+await romeo.join(ROOM, NAME);
 await romeo.say(ROOM, "Dinner is at eight", "groupchat");
 await romeo.hears("Dinner is at eight");
 await romeo.say(JULIET, "Are you <b>there</b>?");
 await laptop.hears("Are you <b>there</b>?");
 
-// Chromium can subscribe only at Google's service. So the page gets its subscription from web-push-testing, and what that service
-// decrypts is passed to the browser.
-const service = await startWebPush();
-let subscription;
-async function open(page, fragment = "") {
-  const subscribe = async (applicationServerKey) => (subscription ??= await service.subscribe({ applicationServerKey }));
-  await page.exposeFunction("subscribe", subscribe);
-  await page.evaluateOnNewDocument(() => {
-    PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
-      const json = await window.subscribe(applicationServerKey);
-      return { toJSON: () => json };
-    };
-  });
-  await page.setViewport({ width: 1440, height: 900 });
-  await page.goto(`${ORIGIN}/chat/${fragment}`);
-  // axe-core would measure the contrast in the middle of a fade.
-  await page.addStyleTag({ content: "* { animation-duration: 0s !important; transition: none !important; }" });
-  return page;
-}
-/** Writes a message into a connection that carries nothing to the server any more. */
-async function sayInOutage(text) {
-  await page.evaluate(() => {
-    const { send } = WebSocket.prototype;
-    window.lost = "";
-    WebSocket.prototype.send = function (first) {
-      WebSocket.prototype.send = send;
-      window.deadSocket = Object.assign(this, { send: (data) => (window.lost += data) });
-      this.send(first);
-    };
-  });
-  await say(page, text);
-  await page.waitForFunction((text) => window.lost.includes(text), {}, text);
-}
-async function openRecent(jid, text) {
-  await click(page, recent(jid));
-  await shows(page, ".chat-msg__text", text);
-}
-const isRegistered = async () => (await eider("push", "test", JULIET)).output.includes("webpush");
+const send = (id, ...children) =>
+  romeo.client.send(xml("message", { to: JULIET, type: "chat", id }, ...children, xml("store", "urn:xmpp:hints")));
+const receives = (child) => romeo.client.stanza(child, (one) => one.attrs.from?.startsWith(JULIET) && one.getChild(child));
+let juliet = await visit(watch(await newTab()));
+const { page } = juliet;
 
-// Incognito windows can neither install a page nor show notifications.
-const context = (await freshWindow()).browser().defaultBrowserContext();
-let page = await open(await context.newPage());
-
-await step("the page can be installed", async () => {
-  await inspect(page, "chat-login", "Log in");
-  await page.setViewport({ width: 390, height: 844 });
-  await page.waitForSelector("converse-footer [data-omemo]", { visible: true });
+await step("the page can be installed, and refuses a wrong password", async () => {
+  await juliet.fill("Username", "chat-juliet");
+  await juliet.fill("Password", "wrong");
+  await juliet.press("Log in");
+  await juliet.sees("[role=alert]", "password is wrong");
+  await juliet.inspect("chat-login");
   const { installabilityErrors } = await (await page.createCDPSession()).send("Page.getInstallabilityErrors");
   assert.deepEqual(installabilityErrors, []);
 });
-await step("a new browser lists the recent chats by name, and joins the group", async () => {
-  await enterChat(page, "chat-juliet ");
-  await shows(page, `${recent(ROMEO)} .recent-name`, "Romeo Montague");
-  await shows(page, `${recent(ROMEO)} .recent-text`, "Are you <b>there</b>?");
-  await shows(page, `${recent(ROMEO)} .recent-unread`, "1");
-  await click(page, recent(ROOM));
-  await romeo.client.stanza("Juliet joins", (stanza) => stanza.attrs.from === `${ROOM}/Juliet Capulet`);
-  await shows(page, ".chat-msg__text", "Dinner is at eight");
-  await inspect(page, "chat-group", "Verona");
-  await click(page, "converse-controlbox-navback converse-icon");
-  await inspect(page, "chat-list", "Recent chats");
+await step("a new browser lists each chat once and by name, after loading at most 150 KB", async () => {
+  await juliet.logIn("chat-juliet ");
+  await juliet.sees(CHATS, NAME, "Are you <b>there</b>?", "1 unread");
+  await juliet.sees(CHATS, "Verona", "Dinner is at eight");
+  assert.equal((await juliet.texts(CHATS)).length, 2);
+  const bytes = await page.evaluate(() => performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0));
+  assert(bytes > 0 && bytes <= BUDGET_BYTES, `${bytes} bytes`);
+  await juliet.inspect("chat-list");
 });
 await step("reading a chat counts on her other devices", async () => {
-  await click(page, recent(ROMEO));
   const totals = () => laptop.client.iqCaller.request(xml("iq", { type: "get" }, xml("inbox", "urn:xmpp:inbox:1")));
+  await juliet.open("Verona");
+  await juliet.lacks(CHATS, "Verona", "unread");
+  await juliet.open(NAME);
+  await juliet.sees("[role=log]", "Unread messages");
   await until("nothing is unread", async () => (await totals()).getChild("fin").attrs["all-unread"] === "0");
 });
-await step("an encrypted chat has a notice", async () => {
-  const notice = () => page.$eval(".bottom-panel", (panel) => getComputedStyle(panel, "::before").content);
-  await shows(page, ".chat-msg__text", "Are you");
-  assert.equal(await notice(), "none");
-  const encrypted = xml("encrypted", "eu.siacs.conversations.axolotl", xml("header", { sid: 1 }), xml("payload", {}, "AAAA"));
-  await romeo.client.send(xml("message", { to: JULIET, type: "chat", id: "e" }, encrypted, xml("store", "urn:xmpp:hints")));
-  await shows(page, ".chat-msg__text", "Encrypted message");
-  assert.match(await notice(), /cannot read/);
-  await inspect(page, "chat-encrypted", "Romeo Montague");
-});
-await step("Enter in an input method sends nothing", async () => {
+await step("Enter in an input method sends nothing, and her message shows when it is read", async () => {
   const devtools = await page.createCDPSession();
-  await page.type(".chat-textarea", "周日");
+  await juliet.fill("Message", "周日");
+  await receives("composing");
   await devtools.send("Input.imeSetComposition", { text: "chi'fan", selectionStart: 7, selectionEnd: 7 });
   await devtools.send("Input.dispatchKeyEvent", { type: "rawKeyDown", key: "Enter", windowsVirtualKeyCode: 229 });
   await devtools.send("Input.insertText", { text: "吃饭" });
   await page.keyboard.press("Enter");
-  await romeo.hears("周日吃饭");
+  const { id } = (await romeo.hears("周日吃饭")).attrs;
+  await juliet.reads("周日吃饭", "Sent");
+  await send("marker", xml("displayed", { xmlns: "urn:xmpp:chat-markers:0", id }));
+  await juliet.reads("周日吃饭", "Read");
 });
-await step("edits, retractions, reactions, calls and voice messages read the same when they are loaded later", async () => {
-  const send = (id, ...children) => romeo.client.send(xml("message", { to: JULIET, type: "chat", id }, ...children));
-  const store = () => xml("store", "urn:xmpp:hints");
+await step("she reacts, replies and edits", async () => {
+  await juliet.onMessage("Are you");
+  await juliet.control("👍");
+  await juliet.inspect("chat-menu");
+  await juliet.press("👍");
+  assert.equal((await receives("reactions")).getChild("reactions").getChildText("reaction"), "👍");
+  await juliet.onMessage("Are you", "Reply");
+  await juliet.say("On the balkony");
+  assert.equal((await receives("reply")).getChild("reply").attrs.id, "Are you <b>there</b>?");
+  await juliet.onMessage("balkony", "Edit");
+  await juliet.fill("Message", "On the balcony");
+  await juliet.press("Save");
+  assert.match((await receives("replace")).getChildText("body"), /On the balcony$/);
+  await juliet.reads("On the balcony", "edited", "Sent");
+});
+await step("encrypted messages and calls get a notice, and another site's photo is not loaded", async () => {
+  const url = `https://127.0.0.1:${env.EIDER_WEB_PORT}/photo.png`;
+  await send("secret", xml("encrypted", "eu.siacs.conversations.axolotl", xml("header", { sid: 1 }), xml("payload", {}, "AAAA")));
+  await send("call", xml("propose", { xmlns: "urn:xmpp:jingle-message:0", id: "call" }));
+  await send("photo", xml("body", {}, url), xml("x", "jabber:x:oob", xml("url", {}, url)));
+  for (const text of ["cannot read", "Calls work only in an app", "Load from 127.0.0.1"]) await juliet.reads(text);
+  await juliet.inspect("chat-notices");
+});
+await step("an untrusted browser shows the same changes later, without a jump, and keeps nothing", async () => {
   const change = async (text, emoji) => {
     await send(text, xml("body", {}, text), xml("replace", { xmlns: "urn:xmpp:message-correct:0", id: "At six" }));
-    await send(emoji, xml("reactions", { xmlns: "urn:xmpp:reactions:0", id: "Cake" }, xml("reaction", {}, emoji)), store());
+    await send(emoji, xml("reactions", { xmlns: "urn:xmpp:reactions:0", id: "Cake" }, xml("reaction", {}, emoji)));
   };
   for (const text of ["Cake", "At six", "A secret"]) await romeo.say(JULIET, text);
   await change("At seven", "👎");
   // The later changes are on another page of the archive.
   for (let number = 0; number < 50; number++) await romeo.say(JULIET, `line ${number}`);
-  await change("At eight", "👍");
-  await send("retraction", xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: "A secret" }), store());
-  await send("call", xml("propose", { xmlns: "urn:xmpp:jingle-message:0", id: "call" }), store());
-  await romeo.say(JULIET, `${ORIGIN}/voice.oga`);
-  await shows(page, `${recent(ROMEO)} .recent-text`, "Voice message");
-  await page.waitForSelector("converse-audio-player");
-  const read = (window) => window.$$eval(".chat-msg", (all) => all.map((message) =>
-    [...message.querySelectorAll(".chat-msg__text, .chat-msg__reaction")].map((part) => part.innerText.trim()).join()).join("|"));
-  const live = await read(page);
-  assert.match(live, /Cake,👍[^|👎]*\|At eight\|\|line 0.*Incoming call/u);
+  await change("At eight", "🎂");
+  await send("retraction", xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: "A secret" }));
+  await juliet.reads("This message was deleted");
+  await juliet.say("Enough");
+  await juliet.reads("Enough", "Sent");
 
-  const later = await login(JULIET);
-  await click(later, recent(ROMEO));
-  await later.waitForSelector("converse-audio-player");
-  await later.$eval("converse-mam-placeholder", (older) => older.scrollIntoView());
-  await until("the history is complete", async () => (await read(later)) === live).catch(() => {});
-  assert.equal(await read(later), live);
-  await click(later, ".show-profile");
-  await (await later.waitForSelector(".modal.show [name=fn]")).evaluate((name) => {
-    name.value = "Jules";
-    name.form.requestSubmit();
+  const later = await visit();
+  await later.press("This is a trusted device");
+  await later.logIn(JULIET);
+  await later.open(NAME);
+  const anchor = await later.reads("line 30");
+  const before = await anchor.evaluate((one) => {
+    one.closest("[role=log]").scrollTop = 0;
+    return one.getBoundingClientRect().top;
   });
-  await shows(later, ".modal.show", "Only an administrator can change your name");
-  await logOut(later);
+  await later.reads("Cake");
+  const after = await anchor.evaluate((one) => one.getBoundingClientRect().top);
+  assert(Math.abs(after - before) < 2, `a message moved from ${before} to ${after}`);
+  for (const reader of [juliet, later]) {
+    const history = (await reader.texts(MESSAGES)).join("|");
+    assert.match(history, /Cake[^|👎]*🎂[^|👎]*\|[^|]*At eight[^|]*\|[^|]*was deleted[^|]*\|[^|]*line 0/u);
+  }
+
+  await later.press("Your profile", "Change name");
+  await later.fill("Name", "Jules");
+  await later.press("Save");
+  await later.sees("[role=alert]", "Only an administrator can change your name");
+  assert.doesNotMatch(await storedData(later.page), /juliet|romeo|token/i);
+  await later.page.close();
 });
-await step("retractions in a group name the stanza-id, and Enter works after the confirmation", async () => {
+await step("messages that are deleted in a group are gone for everybody, and Enter works after the confirmation", async () => {
   const stanzaId = async (text) => (await romeo.hears(text)).getChild("stanza-id").attrs.id;
-  await openRecent(ROOM, "Dinner is at eight");
+  await juliet.open("Verona");
   await romeo.say(ROOM, "His mistake", "groupchat");
-  await shows(page, ".chat-msg__text", "His mistake");
+  await juliet.reads("His mistake");
   const retract = xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: await stanzaId("His mistake") });
   await romeo.client.send(xml("message", { to: ROOM, type: "groupchat", id: "his" }, retract));
-  await page.waitForSelector(".chat-msg__text ::-p-text(His mistake)", { hidden: true });
+  await juliet.lacks(MESSAGES, "His mistake");
 
-  await say(page, "Her mistake");
-  await click(page, ".chat-msg__action-retract");
-  await click(page, "converse-confirm-modal.show [type=submit]");
+  await juliet.say("Her mistake");
+  await juliet.reads("Her mistake", "Sent");
+  await juliet.onMessage("Her mistake", "Delete", "Delete for everyone");
   const hers = await romeo.client.stanza("her retraction", (one) => one.getChild("retract") && one.attrs.id !== "his");
   assert.equal(hers.getChild("retract").attrs.id, await stanzaId("Her mistake"));
-  await chatDialog(page, "Search messages", "mistake");
-  await shows(page, "dialog", "Nothing was found");
-  await page.keyboard.press("Escape");
+  await juliet.lacks(CHATS, "mistake");
+
+  await juliet.fill("Message", "Sorry");
+  await page.keyboard.down("Shift");
+  await page.keyboard.press("Enter");
+  await page.keyboard.up("Shift");
+  await page.keyboard.type("@Ro");
+  await juliet.sees("[role=option]", NAME);
+  await page.keyboard.type("\n\n");
+  assert((await romeo.hears(`Sorry\n@${NAME}`)).getChild("reference"));
+  await juliet.fill("Search", "mistake");
+  await juliet.sees("[role=status]", "Nothing found");
+  await juliet.press("Clear");
 });
-await step("a declined invitation does not come back with the recent chats", async () => {
-  await openRecent(ROMEO, "line 49");
+await step("a pin, an archived chat and a declined invitation stay so after a reload", async () => {
   const invitation = xml("x", { xmlns: "jabber:x:conference", jid: `party@conference.${env.EIDER_HOST}` });
   await romeo.client.send(xml("message", { to: JULIET, id: "party" }, invitation));
-  await page.waitForSelector("converse-confirm-modal[aria-hidden=false]");
-  await click(page, "converse-confirm-modal [data-bs-dismiss]");
-  await page.waitForSelector("converse-confirm-modal", { hidden: true });
-  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-  await page.waitForFunction((entry) => !document.querySelector(entry).textContent, {}, `${recent(ROMEO)} .recent-text`);
+  await juliet.sees(REQUESTS, `${NAME} has invited you`);
+  await juliet.press("Decline");
+  await juliet.lacks(REQUESTS);
+  await juliet.press("Chat options", "Archive");
+  await juliet.lacks("[role=log]");
+  await juliet.open(NAME);
+  await juliet.press("Chat options", "Pin");
+  await juliet.sees(CHATS, NAME, "Pinned");
+
+  await page.reload();
+  await juliet.sees(CHATS, NAME, "Pinned");
   await romeo.say(JULIET, "A pity");
-  await shows(page, ".chat-msg__text", "A pity");
-  assert(!(await page.$("converse-confirm-modal")));
+  await juliet.reads("A pity");
+  assert.deepEqual(await juliet.texts(REQUESTS), []);
+  await juliet.press("Archived (1)");
+  await juliet.open("Verona", "Archived");
+  await juliet.press("Chat options", "Unarchive");
+  await juliet.open(NAME);
 });
-await step("messages written in an outage arrive, whether or not the session can be resumed", async () => {
-  for (const text of ["First tunnel", "Second tunnel"]) {
-    await sayInOutage(text);
-    await romeo.say(JULIET, `Waiting: ${text}`);
-    await shows(page, ".chat-msg__text", `Waiting: ${text}`);
-    await page.evaluate(() => window.deadSocket.close());
-    await romeo.hears(text);
-    const message = await page.waitForSelector(`converse-chat-message:has([text="${text}"])`);
-    await until("the archive has it", () => message.evaluate(({ model }) => model.get("is_archived")));
-  }
-  // With the next message, hers moves behind his, where it needs a heading.
-  await romeo.say(JULIET, "At last");
-  await page.waitForSelector('converse-chat-message:has(.chat-msg__author) [text="Second tunnel"]');
-  const session = await page.evaluate(() => sessionStorage["conversejs-session-jid"]);
-  for (const [jid, text] of [[ROOM, "Dinner is at eight"], [ROMEO, "A pity"]]) {
-    await openRecent(jid, text);
-    await sayInOutage(`After ${text}`);
-    laptop.client.seen.length = 0;
-    await succeed("session", "kick", session);
-    await romeo.hears(`After ${text}`);
-    await laptop.client.stanza("she is online", (one) => one.is("presence") && one.attrs.from === session && !one.attrs.type);
-  }
+await checkWindows();
+await step("a message and a draft from an outage survive a reload, and the message arrives once, under her name", async () => {
+  await startOutage(page);
+  await juliet.say("In the tunnel");
+  await juliet.reads("In the tunnel", "Waiting");
+  await romeo.say(JULIET, "Where are you?");
+  await juliet.press("Menu", "Log out");
+  await juliet.sees("p", "You have unsent messages");
+  await juliet.press("Cancel");
+  await juliet.fill("Message", "Half a thought");
+  await until("the draft is stored", async () => (await storedData(page)).includes("Half a thought"));
+  await closeDeadSockets(page);
+  await juliet.sees("[role=status]", "No connection");
+
+  await endOutage(page);
+  await page.reload();
+  await romeo.hears("In the tunnel");
+  await juliet.reads("You", "In the tunnel", "Sent");
+  await juliet.reads(NAME, "Where are you?");
+  await juliet.press("Send");
+  await romeo.hears("Half a thought");
+  assert(!romeo.client.seen.some((one) => one.getChildText("body") === "In the tunnel"));
 });
 await step("she mutes Romeo, allows notifications, closes the page, and is notified of the group", async () => {
-  await click(page, ".toggle-mute");
-  await shows(page, ".toggle-mute", "Unmute");
-  await context.overridePermissions(ORIGIN, ["notifications"]);
-  await until("the browser is registered", isRegistered);
-  await page.close();
+  await juliet.press("Chat options", "Mute");
+  await juliet.sees(CHATS, NAME, "Muted");
+  const offer = await juliet.control("Turn on notifications");
+  await allowNotifications();
+  await offer.evaluate((button) => button.click());
+  await until("the browser is registered", () => registrations(JULIET));
+  await closeTab(page, JULIET);
+  await until("she has left the room", async () => !(await succeed("room", "occupants", ROOM)).includes(JULIET));
+
   await romeo.say(JULIET, "Muted");
   await laptop.hears("Muted");
   await romeo.say(ROOM, "Good night", "groupchat");
-  const messages = service.messages[subscription.clientHash];
-  const data = await until("the push arrives", () => messages.find((one) => one.includes("Good night")));
-  assert(!messages.join().includes("Muted"));
-
-  const observer = await context.newPage();
-  await observer.goto(`${ORIGIN}/chat/manifest.json`);
-  const devtools = await observer.createCDPSession();
-  const registrations = [];
-  devtools.on("ServiceWorker.workerRegistrationUpdated", (update) => registrations.push(...update.registrations));
-  await devtools.send("ServiceWorker.enable");
-  const { registrationId } = await until("the worker", () => registrations.find((one) => one.scopeURL.startsWith(ORIGIN)));
-  // The browser's own record of the notifications that it displays.
-  const shown = [];
-  devtools.on("BackgroundService.backgroundServiceEventReceived", (event) => shown.push(event.backgroundServiceEvent));
-  await devtools.send("BackgroundService.setRecording", { service: "notifications", shouldRecord: true });
-  await devtools.send("BackgroundService.startObserving", { service: "notifications" });
-  await devtools.send("ServiceWorker.deliverPushMessage", { origin: ORIGIN, registrationId, data });
-  const { eventMetadata } = await until("the notification is shown", () => shown[0]);
-  const { Title, Body } = Object.fromEntries(eventMetadata.map(({ key, value }) => [key, value]));
-  assert.deepEqual([Title, Body], ["Verona", "Romeo Montague: Good night"]);
+  assert.deepEqual(await notification("Good night"), ["Verona", `${NAME}: Good night`]);
+  assert(!(await pushes()).join().includes("Muted"));
 });
-await step("she is still logged in when she returns, and logging out ends the notifications and deletes her chats", async () => {
-  page = await open(await context.newPage(), `#room=${encodeURIComponent(ROOM)}`);
-  await shows(page, ".chat-msg__text", "Good night");
-  await click(page, ".show-profile");
-  const token = await page.evaluate(() => JSON.stringify(localStorage));
-  await until("the message is cached", async () => (await storedData(page)).includes("Good night"));
-  await logOut(page);
-  assert(!(await isRegistered()));
-  assert.equal((await storedData(page)).match(/Good night|At eight|Romeo Montague/)?.[0], undefined);
-  // A copy of the token is of no use either.
-  await page.evaluate((copy) => void Object.assign(localStorage, JSON.parse(copy)), token);
-  await page.reload();
-  await shows(page, "converse-login-form", "This device was logged out");
+await step("the notification's link opens the group, and logging out ends the notifications and deletes her data", async () => {
+  juliet = await visit(await newTab(), `/#room=${encodeURIComponent(ROOM)}`);
+  await juliet.reads("Good night");
+  assert.match(await storedData(juliet.page), /token/);
+  await juliet.logOut();
+  assert.equal(await registrations(JULIET), 0);
+  assert.doesNotMatch(await storedData(juliet.page), /juliet|romeo|token/i);
+  assert.equal(juliet.page.url(), `${ORIGIN}/chat/`);
+});
+await step("the next person creates an account, and sees why a message was not sent", async () => {
+  const nurse = juliet;
+  await nurse.press("New here? Create an account");
+  await nurse.fill("Username", "chat-nurse");
+  await nurse.fill("Password", env.EIDER_PASSWORD);
+  await nurse.press("Create account");
+  await nurse.fill("Search", `nobody@${env.EIDER_HOST}`);
+  await nurse.press(`nobody@${env.EIDER_HOST}`);
+  await nurse.say("Anybody?");
+  await nurse.reads("Anybody?", "Not sent");
+  await nurse.inspect("chat-failed");
+  await nurse.press("Discard");
+  await nurse.lacks(MESSAGES);
 });
 await succeed("group", "remove", `Verona@${env.EIDER_HOST}`);
 await configure([]);

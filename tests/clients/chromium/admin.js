@@ -23,6 +23,8 @@ export async function inspect(page, name, text) {
     await page.setViewport({ width, height: 900 });
     await screenshot(page, `${name}-${theme}-${width}`);
     const problems = await page.evaluate(async (rules) => {
+      // axe-core would measure the contrast in the middle of a fade.
+      for (const animation of document.getAnimations()) animation.cancel();
       const { violations } = await window.axe.run({ runOnly: rules, resultTypes: ["violations"], preload: false });
       const found = violations.map((one) => `${one.id} in ${one.nodes[0].html}`);
       if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");

@@ -1,4 +1,4 @@
-// What the browser scenarios share: Chromium, the reporting of steps, and the controls of Converse.js.
+// What the browser scenarios share: Chromium, the reporting of steps, and checks of any page.
 import { execFileSync } from "node:child_process";
 import puppeteer, { KnownDevices } from "puppeteer-core";
 
@@ -8,7 +8,7 @@ export const env = process.env;
 export const TIMEOUT_MS = 30_000;
 export const ORIGIN = `https://${env.EIDER_HOST}:${env.EIDER_WEB_PORT}`;
 const otherSites = new Set();
-const complaints = new Set();
+export const complaints = new Set();
 let passed = 0;
 let failed = 0;
 
@@ -22,6 +22,9 @@ export const launch = (options, localhost = "127.0.0.1") => puppeteer.launch({
   args: [
     // The sandbox does not start for root, nor in a namespace without users.
     "--no-sandbox",
+    // A microphone that beeps, and needs no permission.
+    "--use-fake-device-for-media-stream",
+    "--use-fake-ui-for-media-stream",
     `--host-resolver-rules=MAP localhost ${localhost}`,
     // Saves the CPU time of an emulated GPU, and of rendering each window's address bar as a web page.
     "--disable-gpu",
@@ -71,7 +74,14 @@ export async function finish() {
  * @returns {Promise<Page>}
  */
 export async function freshWindow() {
-  const page = await (await browser.createBrowserContext()).newPage();
+  return watch(await (await browser.createBrowserContext()).newPage());
+}
+
+/**
+ * Includes a window in `checkWindows`.
+ * @param {Page} page
+ */
+export function watch(page) {
   page.setDefaultTimeout(TIMEOUT_MS);
   page.on("request", (request) => {
     const { protocol, hostname } = new URL(request.url());
@@ -117,53 +127,6 @@ export const shows = (page, selector, text) =>
 export const click = async (page, selector) => (await page.waitForSelector(selector)).evaluate((one) => one.click());
 
 /**
- * Opens a dialog from the web client's sidebar, and submits its first field if `text` is given.
- * @param {Page} page
- * @param {string} button
- * @param {string} [text]
- */
-export async function chatDialog(page, button, text) {
-  await click(page, `.actions ::-p-text(${button})`);
-  await page.waitForSelector("dialog[open]");
-  if (text) await page.type("dialog input", `${text}\n`);
-}
-
-/**
- * Fills in the login form of Converse.
- * @param {Page} page
- * @param {string} account
- * @param {string} [password]
- */
-export async function enterChat(page, account, password = env.EIDER_PASSWORD) {
-  await (await page.waitForSelector("#converse-login-jid")).type(account);
-  await page.type("#converse-login-password", password);
-  await page.keyboard.press("Enter");
-  await page.waitForSelector("converse-user-profile");
-}
-
-/**
- * Logs in to Converse in a fresh window.
- * @param {string} account
- * @returns {Promise<Page>}
- */
-export async function login(account) {
-  const page = await freshWindow();
-  await page.goto(`${ORIGIN}/chat`);
-  await enterChat(page, account);
-  return page;
-}
-
-/**
- * Logs out from the open profile dialog.
- * @param {Page} page
- */
-export async function logOut(page) {
-  await click(page, ".modal.show .btn-danger");
-  await Promise.all([page.waitForNavigation(), click(page, "converse-confirm-modal [type=submit]")]);
-  await page.waitForSelector("#converse-login-jid");
-}
-
-/**
  * The content of the page's Web Storage and IndexedDB, as JSON.
  * @param {Page} page
  */
@@ -177,33 +140,8 @@ export const storedData = (page) => page.evaluate(async () => {
     }
     database.close();
   }
-  return JSON.stringify(all);
+  return JSON.stringify(all, (_, value) => (value instanceof Uint8Array ? new TextDecoder().decode(value) : value));
 });
-
-/**
- * @param {Page} page
- * @param {string} account
- */
-export async function chatWith(page, account) {
-  await click(page, "#converse-roster .new-chat");
-  const address = await page.waitForSelector(".modal.show input[name=jid]", { visible: true });
-  await address.type(account);
-  await page.keyboard.press("Enter");
-  await page.waitForSelector(".chat-textarea", { visible: true });
-}
-
-/**
- * @param {Page} page
- * @param {string} text
- */
-export async function say(page, text) {
-  const field = await page.waitForSelector(".chat-textarea", { visible: true }).catch(async (cause) => {
-    const shown = await page.$eval("body", (body) => body.innerText);
-    throw new Error(`no message field; the page shows ${JSON.stringify(shown)}`, { cause });
-  });
-  await field.type(text);
-  await page.keyboard.press("Enter");
-}
 
 /**
  * A fresh window on a phone, without JavaScript.

@@ -2,9 +2,8 @@
 // real_clients.rs fills the directory: e0 is in its group of administrators. With EIDER_TESTS_LONG, there are 2,000 employees.
 import assert from "node:assert/strict";
 import { administrator } from "./admin.js";
-import {
-  ORIGIN, chatDialog, checkWindows, click, env, finish, follow, freshWindow, login, say, screenshot, shows, step,
-} from "./browser.js";
+import { checkWindows, env, finish, follow, freshWindow, screenshot, step, storedData } from "./browser.js";
+import { CHATS, login, visit } from "./chat.js";
 import { address, person, xml } from "./people.js";
 
 const EMPLOYEES = env.EIDER_TESTS_LONG === "1" ? 2000 : 6;
@@ -33,37 +32,34 @@ await step("at the first login, an app has all colleagues by name, and can searc
 });
 await step("a colleague logs in to the web client, and writes to a name", async () => {
   carla = await login(address("e2"));
-  await shows(carla, "#converse-roster", "Bob Stone");
-  await chatDialog(carla, "Find a person", "stone bo");
-  await carla.waitForFunction(() => document.querySelectorAll("dialog li").length === 1);
-  await click(carla, "dialog li button");
-  await carla.waitForSelector("dialog", { hidden: true });
-  await say(carla, "Lunch at noon?");
+  await carla.writeTo("stone bo", "Bob Stone");
+  await carla.say("Lunch at noon?");
   await bob.hears("Lunch at noon?");
   await bob.say(address("e2"), "See you there");
-  await shows(carla, ".chat-msg__text", "See you there");
-  await screenshot(carla, "company-chat");
+  await carla.reads("See you there");
+  await screenshot(carla.page, "company-chat");
 });
 await checkWindows();
 await step("a second tab needs no password, and the account page logs both out for good", async () => {
-  const second = await carla.browserContext().newPage();
-  await second.goto(`${ORIGIN}/chat/`);
-  await shows(second, ".recent-text", "See you there");
-  await bob.client.stanza("the second tab", (one) => one.attrs.from?.endsWith("#tab2"));
-  assert(!bob.client.seen.some((one) => one.attrs.type === "unavailable" && one.attrs.from.endsWith("#tab1")));
-  assert(!(await second.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).includes(env.EIDER_PASSWORD));
+  const second = await visit(await carla.page.browserContext().newPage());
+  await second.sees(CHATS, "See you there");
+  await bob.client.stanza("the second tab", (one) => one.attrs.from?.includes("#tab2"));
+  assert(!bob.client.seen.some((one) => one.attrs.type === "unavailable" && one.attrs.from.includes("#tab1")));
+  assert(!(await storedData(second.page)).includes(env.EIDER_PASSWORD));
+  await second.press("Your profile");
 
   const account = await freshWindow();
-  await account.goto(await (await second.waitForSelector(".actions a")).evaluate((link) => link.href));
+  await account.goto(await (await second.control("Your account")).evaluate((link) => link.href));
   await account.type("[name=address]", "e2");
   await account.type("[name=password]", env.EIDER_PASSWORD);
   await follow(account, "button");
   assert.deepEqual(await account.$$eval(".devices b", (all) => all.map((one) => one.textContent)), ["Web chat, Chrome, Linux"]);
   await follow(account, ".devices button");
   for (const tab of [carla, second]) {
-    await tab.bringToFront();
-    await tab.waitForSelector("#converse-login-jid");
+    await tab.page.bringToFront();
+    await tab.sees("[role=status]", "This device was logged out");
   }
-  assert.equal(await second.evaluate(() => localStorage.eiderLogin), undefined);
+  await second.page.reload();
+  await second.control("Username");
 });
 await finish();

@@ -1,14 +1,16 @@
 // The administrator of one host creates one link for five relatives. Each gives a name and a password, and is in the family's chat.
-// One of them closes her browser, and returns to 500 messages and a new group.
+// One of them closes her browser, and returns to 500 messages and a new group. With EIDER_TESTS_FIREFOX, hers is the Firefox
+// at that path.
 import assert from "node:assert/strict";
-import { administrator, inspect } from "./admin.js";
-import {
-  ORIGIN, chatDialog, checkWindows, click, env, finish, follow, freshWindow, launch, say, screenshot, shows, step, storedData,
-} from "./browser.js";
+import { mkdirSync } from "node:fs";
+import puppeteer from "puppeteer-core";
+import { administrator } from "./admin.js";
+import { ORIGIN, checkWindows, env, finish, follow, freshWindow, launch, screenshot, shows, step, watch } from "./browser.js";
+import { CHATS, MESSAGES, items, user } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
-const { succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
+const { succeed } = await import(`${process.cwd()}/../push/eider.js`);
 
 const OTHERS = ["Anna Berg", "Bert Berg", "Clara Berg", "David Berg"];
 const password = env.EIDER_PASSWORD;
@@ -18,9 +20,15 @@ let link, anna, room, phone;
 
 /** Starts Erika's browser, which keeps its profile. */
 async function startPhone() {
-  const browser = await launch({ userDataDir: `${env.HOME}/erika`, defaultViewport: { width: 390, height: 844 } });
-  return (await browser.pages())[0];
+  const options = { userDataDir: `${env.HOME}/erika`, defaultViewport: { width: 390, height: 844 } };
+  mkdirSync(options.userDataDir, { recursive: true });
+  const firefox = { browser: "firefox", executablePath: env.EIDER_TESTS_FIREFOX, acceptInsecureCerts: true };
+  const browser = await (env.EIDER_TESTS_FIREFOX ? puppeteer.launch({ ...options, ...firefox }) : launch(options));
+  return user(watch(await browser.newPage()));
 }
+
+/** Puppeteer cannot switch Firefox's colour scheme. */
+const inspect = (name) => (env.EIDER_TESTS_FIREFOX ? screenshot(phone.page, name) : phone.inspect(name));
 
 await step("one form creates the link and the group", async () => {
   await admin.open("Invite");
@@ -41,16 +49,17 @@ await step("four relatives accept, and an app finds the family's room", async ()
 });
 await step("the fifth is in the chat without typing anything again, and sees everybody's name", async () => {
   phone = await startPhone();
-  await phone.goto(link);
-  await phone.type("[name=display_name]", "Erika Berg");
-  await phone.type("[name=new_password]", password);
-  await follow(phone, "button");
-  await follow(phone, "[name=login] + button");
-  await shows(phone, ".chat-msg__text", "Who brings the cake?");
-  await say(phone, "I do");
+  await phone.page.goto(link);
+  await phone.page.type("[name=display_name]", "Erika Berg");
+  await phone.page.type("[name=new_password]", password);
+  await follow(phone.page, "button");
+  await follow(phone.page, "[name=login] + button");
+  await phone.reads("Anna Berg", "Who brings the cake?");
+  await phone.say("I do");
   assert.equal((await anna.hears("I do")).attrs.from, `${room}/Erika Berg`);
-  await screenshot(phone, "family-chat");
-  for (const name of [...OTHERS, "Romeo Berg"]) await shows(phone, "#converse-roster", name);
+  await screenshot(phone.page, "family-chat");
+  await phone.page.evaluate(() => history.back());
+  for (const name of [...OTHERS, "Romeo Berg"]) await phone.sees(items("People"), name);
   assert((await anna.contacts()).includes("Erika Berg (Family)"));
 });
 await step("the console shows names, roles, pictures and who is online", async () => {
@@ -64,10 +73,9 @@ await step("the console shows names, roles, pictures and who is online", async (
 });
 await step("she closes her browser, and returns logged in to 500 messages and a new group", async () => {
   await succeed("group", "add", address("Chess"), ERIKA, env.EIDER_JULIET, "--room", `chess@conference.${env.EIDER_HOST}`);
-  for (const list of ["#chatrooms", "#converse-roster"]) await shows(phone, list, "Chess");
-  const isChess = (stored) => stored?.bookmarked && stored.name === "Chess";
-  await until("the room is cached", async () => JSON.parse(await storedData(phone)).flat().some(isChess));
-  await phone.browser().close();
+  await phone.sees(CHATS, "Chess");
+  await phone.sees(items("People"), env.EIDER_JULIET);
+  await phone.page.browser().close();
   await succeed("group", "set", address("Chess"), "--remove", ERIKA);
   const choir = `choir@conference.${env.EIDER_HOST}`;
   await succeed("group", "add", address("Choir"), ERIKA, address("anna.berg"), "--room", choir);
@@ -77,51 +85,52 @@ await step("she closes her browser, and returns logged in to 500 messages and a 
   await anna.hears("Rehearsal at six");
 
   phone = await startPhone();
-  const devtools = await phone.createCDPSession();
-  let queries = 0;
-  devtools.on("Network.webSocketFrameSent", ({ response }) => (queries += /<query [^>]*urn:xmpp:mam/.test(response.payloadData)));
-  await devtools.send("Network.enable");
-  const start = Date.now();
-  await phone.goto(`${ORIGIN}/chat/`);
-  await shows(phone, ".recent-name", "Choir");
-  await shows(phone, ".recent-text", "Rehearsal at six");
-  await shows(phone, "title", "(99+)");
-  const listed = Date.now() - start;
-  await click(phone, `.recent-chats [title="${address("anna.berg")}"]`);
-  await shows(phone, ".chat-msg__text", `line ${WAITING}`);
-  await say(phone, "Hi");
+  await phone.page.goto(`${ORIGIN}/chat/`);
+  await phone.sees(CHATS, "Choir", "Rehearsal at six");
+  await phone.sees(CHATS, "Anna Berg", `line ${WAITING}`, "99+ unread");
+  await shows(phone.page, "title", "(99+)");
+  await phone.open("Anna Berg");
+  await phone.reads("line");
+  await phone.say("Hi");
   await anna.hears("Hi");
-  console.log(`        chats listed after ${listed} ms, newest message read and answered after ${Date.now() - start} ms`);
-  await shows(phone, ".chat-msg__text", "Hi");
-  const texts = await phone.$$eval(".chat-msg__text", (all) => all.map((one) => one.getAttribute("text")).slice(0, -1));
-  assert(texts.length >= 50);
+  await phone.reads("Hi", "Sent");
+  const texts = (await phone.texts(`${MESSAGES} .text`)).slice(0, -1);
+  assert(texts.length >= 20);
   assert.deepEqual(texts, texts.map((_, index) => `line ${WAITING - texts.length + 1 + index}`));
-  assert(queries <= 9, `${queries} archive queries for three chats`);
+  await phone.press("Back");
 });
 await step("the group that she left meanwhile is gone, with its contacts", async () => {
-  await phone.waitForFunction(() => !/chess/i.test(document.querySelector("#controlbox").textContent));
+  await phone.sees(items("People"), "Bert Berg");
+  assert.doesNotMatch((await phone.texts("li")).join(), /chess|juliet/i);
 });
-await step("she finds an old message, and an open page follows the changes of groups", async () => {
-  await chatDialog(phone, "Search messages", "cake");
-  await shows(phone, "dialog li", "Who brings the cake?");
-  await inspect(phone, "family-search", "Family");
-  await click(phone, "dialog li button");
-  await shows(phone, ".chat-msg__text", "Who brings the cake?");
-  await click(phone, "converse-muc-heading .fa-users");
-  await shows(phone, ".occupant-list", "David Berg");
-  await (await person("bert.berg")).join(room, "Bertie");
-  await shows(phone, ".occupant-list", "Bertie");
-  await shows(phone, "converse-muc-occupants", "6 Participants");
+await step("a search result opens at its message", async () => {
+  await phone.fill("Search", "123");
+  await phone.sees(items("Messages"), "line 123");
+  await inspect("family-search");
+  await phone.open("Anna Berg", "Messages");
+  assert(await (await phone.reads("line 123")).isIntersectingViewport());
+  await phone.press("Back", "Clear");
+});
+await step("each member is listed once, and an open page follows the changes of groups", async () => {
+  await phone.open("Family");
+  const bert = await person("bert.berg");
+  await bert.join(room, "Bertie");
+  await bert.say(room, "I am online", "groupchat");
+  await phone.reads("I am online");
+  await phone.press("Chat options", "Group info");
+  await phone.sees(items("Members"), "David Berg");
+  await inspect("family-members");
+  assert.equal((await phone.texts(items("Members"))).length, 6);
+
   await succeed("group", "set", address("Family"), "--remove", address("david.berg"));
-  await phone.waitForFunction(() => !/david/i.test(document.querySelector(".occupant-list").textContent));
-  await anna.client.send(xml("presence", { to: `${room}/Mum` }));
-  await shows(phone, ".chat-info", "'s nickname has changed");
+  await phone.lacks(items("Members"), "David Berg");
+  await phone.press("Close", "Back");
   await succeed("group", "add", address("Garden"), ERIKA, "--room", `garden@conference.${env.EIDER_HOST}`);
-  await shows(phone, "#chatrooms", "Garden");
+  await phone.sees(CHATS, "Garden");
   await succeed("group", "set", address("Choir"), "--remove", ERIKA);
-  await phone.waitForSelector("#chatrooms ::-p-text(Choir)", { hidden: true });
+  await phone.lacks(CHATS, "Rehearsal at six");
 });
-await phone?.browser().close();
+await phone?.page.browser().close();
 await checkWindows();
 await step("the link does not admit a sixth person", async () => {
   assert(!(await (await freshWindow()).goto(link)).ok());

@@ -1,10 +1,10 @@
-// Two windows of the built-in web client exchange messages that the server cannot read.
+// Two windows of Converse.js exchange messages that the server cannot read.
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import {
-  ORIGIN, TIMEOUT_MS, chatWith, checkWindows, click, enterChat, env, finish, freshWindow, logOut, say, screenshot, shows, step,
-  storedData,
+  ORIGIN, TIMEOUT_MS, checkWindows, click, env, finish, freshWindow, screenshot, shows, step, storedData,
 } from "./browser.js";
+import { chatWith, enterChat, logOut, say } from "./converse.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 

@@ -1,8 +1,7 @@
 // From an invitation to a chat: Romeo invites on the account page, and a friend scans the code, signs up and writes to him.
 import { inspect } from "./admin.js";
-import {
-  ORIGIN, checkWindows, click, env, finish, follow, freshWindow, login, phone, say, scan, screenshot, see, shows, step,
-} from "./browser.js";
+import { ORIGIN, checkWindows, env, finish, follow, freshWindow, phone, scan, screenshot, see, step } from "./browser.js";
+import { items, login, user } from "./chat.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -62,19 +61,19 @@ await step("the two are contacts, and chat", async () => {
   await follow(friend, "button");
   const referrer = await friend.evaluate(() => document.referrer);
   if (referrer) throw new Error(`the web client knows the link: ${referrer}`);
-  await friend.waitForSelector("converse-user-profile");
+  const newcomer = user(friend);
   const inviter = await login(env.EIDER_ROMEO);
-  // Converse shows the status icon only for contacts whose presence it is subscribed to.
-  await click(friend, `.open-chat[data-jid="${env.EIDER_ROMEO}"] converse-icon`);
-  await click(inviter, `.open-chat[data-jid="${FRIEND}"] converse-icon`);
-  await say(friend, "Here I am");
-  await shows(inviter, ".chat-msg__text", "Here I am");
-  await say(inviter, "Welcome");
-  await shows(friend, ".chat-msg__text", "Welcome");
+  await newcomer.sees(items("People"), env.EIDER_ROMEO);
+  await newcomer.press(env.EIDER_ROMEO);
+  await inviter.open("Pages Friend", "People");
+  for (const one of [newcomer, inviter]) await one.sees("h2", "online");
+  await newcomer.say("Here I am");
+  await inviter.reads("Here I am");
+  await inviter.say("Welcome");
+  await newcomer.reads("Welcome");
   await screenshot(friend, "chat");
 });
 await checkWindows();
-// After the check for complaints, because Converse logs the end of its stream as an error.
 await step("Romeo sees his web client on the account page, and logs it out", async () => {
   await enterAccountPage(romeo);
   await see(romeo, "Last used", "devices");

@@ -21,11 +21,11 @@ export async function succeed(...words) {
   return output;
 }
 
-/** Replaces the push services. */
-export async function configure(services) {
+/** Replaces the push services, and adds other sections. */
+export async function configure(services, sections = "") {
   const lines = (service) => Object.entries(service).map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
   const base = services.length ? originalConfig.replace("[[hosts]]\n", "$&rooms.subscriptions = true\n") : originalConfig;
-  writeFileSync(file, [base, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"));
+  writeFileSync(file, [base, sections, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"));
   await succeed("reload");
 }
 

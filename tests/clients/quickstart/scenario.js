@@ -1,10 +1,10 @@
-// A new server prints a link. From there, two people get to a chat and a group with nothing but their browsers.
+// A new server prints a link. From there, three people get to a chat and a group with nothing but their browsers.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { inspect } from "./admin.js";
-import { chatDialog, click, env, finish, follow, launch, say, shows, step } from "./browser.js";
+import { env, finish, follow, launch, shows, step } from "./browser.js";
+import { CHATS, items, user } from "./chat.js";
 
 // This file runs as a copy in another directory.
 const { until } = await import(`${process.cwd()}/../push/eider.js`);
@@ -35,43 +35,69 @@ async function signUp(link, name) {
   await page.type("[name=new_password]", env.EIDER_PASSWORD);
   await follow(page, "button");
   await follow(page, "[name=login] + button");
-  await page.waitForSelector(".welcome", { visible: true });
-  return page;
+  const newcomer = user(page);
+  await newcomer.hasList();
+  return newcomer;
 }
-const mayInvite = async (page) => (await page.waitForSelector(".welcome")).evaluate((steps) => /Invite/.test(steps.textContent));
+
+async function createLink(inviter) {
+  await inviter.press("Create link");
+  const link = await (await inviter.sees("p", "/invite/")).evaluate((one) => one.textContent);
+  await inviter.press("Close");
+  return link;
+}
 
 let anna, bert;
-await step("the first account invites a second, which may not invite", async () => {
+await step("the first account invites a second", async () => {
   anna = await signUp(await until("the first link", () => output.match(/(https:\S+\/invite\/\S+)\s/)?.[1]), "Anna");
-  await inspect(anna, "quickstart-welcome", "Who would you like to talk to?");
-  await anna.click(".welcome ::-p-text(Invite someone)");
-  await inspect(anna, "quickstart-invitation", "Copy link");
-  bert = await signUp(await anna.$eval(".invitation", (link) => link.textContent), "Bert");
-  await anna.keyboard.press("Escape");
-  assert(!(await mayInvite(bert)));
+  await anna.control("Invite someone");
+  await anna.inspect("quickstart-welcome");
+  await anna.press("Invite someone");
+  bert = await signUp(await createLink(anna), "Bert");
 });
-await step("they chat", async () => {
-  await click(bert, "#converse-roster .open-chat ::-p-text(Anna)");
-  await say(bert, "Hello");
-  await shows(anna, "title", "(1)");
-  await click(anna, ".recent-chats button");
-  await say(anna, "Welcome");
-  await shows(bert, ".chat-msg__text", "Welcome");
+await step("they chat, and he may not invite", async () => {
+  await bert.open("Anna", "People");
+  await bert.say("Hello");
+  await shows(anna.page, "title", "(1)");
+  await anna.open("Bert");
+  await anna.say("Welcome");
+  await bert.reads("Welcome");
+  await bert.press("Menu");
+  await bert.control("Log out");
+  assert(!(await bert.texts("[role=menuitem]")).includes("Invite someone"));
+  await bert.page.keyboard.press("Escape");
 });
 await step("she starts a group with him", async () => {
-  await chatDialog(anna, "Start a group");
-  await anna.click("dialog [name=member]");
-  await anna.type("dialog input", "家人\n");
-  await click(bert, "converse-confirm-modal.show [type=submit]");
-  await shows(bert, "converse-muc .chatbox-title", "家人");
-  await say(bert, "Here");
-  await shows(anna, "converse-muc .chat-msg__text", "Here");
+  await anna.press("Menu", "New group", "Bert");
+  await anna.fill("Name of the group", "家人");
+  await anna.inspect("quickstart-group");
+  await anna.press("Create group");
+  await bert.sees(items("Invitations and requests"), "家人", "Anna has invited you");
+  await bert.press("Accept");
+  await bert.sees("h2", "家人");
+  await bert.say("Here");
+  await anna.reads("Bert", "Here");
+});
+await step("a link leads a third into the group, where she finds him by name, and leaves", async () => {
+  await anna.press("Chat options", "Group info", "Invite someone new by link");
+  const carla = await signUp(await createLink(anna), "Carla");
+  await anna.press("Close");
+  await carla.say("Me too");
+  await bert.reads("Carla", "Me too");
+  await carla.writeTo("Bert");
+  await carla.say("Psst");
+  await bert.sees(CHATS, "Carla", "Psst");
+
+  await carla.open("家人");
+  await carla.press("Chat options", "Leave group", "Leave group");
+  await carla.lacks(CHATS, "Me too");
 });
 await step("her right to invite ends when the host gets an administrator", async () => {
+  await anna.press("Menu", "Invite someone");
   configure(', admins = ["bert@localhost"]');
   execFileSync(program, ["--config", file, "reload"], clean);
-  await anna.reload();
-  assert(!(await mayInvite(anna)));
+  await anna.press("Create link");
+  await anna.sees("[role=alert]", "not allowed");
 });
 await browser.close();
 terminal.stdin.write("\x03");

@@ -6,8 +6,12 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { administrator } from "./admin.js";
-import { ORIGIN, checkWindows, click, enterChat, env, finish, freshWindow, shows, step } from "./browser.js";
+import { checkWindows, click, env, finish, shows, step } from "./browser.js";
+import { CHATS, MESSAGES, items, login } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
+
+// This file runs as a copy in another directory.
+const { succeed } = await import(`${process.cwd()}/../push/eider.js`);
 
 const PUPILS = env.EIDER_TESTS_LONG === "1" ? 600 : 6;
 const CLASS_SIZE = 30;
@@ -22,7 +26,7 @@ const SECOND_YEAR = { 五1班: ["s3001,李娜"], 六1班: ["s1001,Zoë Müller",
 const GROUPS = Object.keys(FIRST_YEAR).length;
 const INSULT = "You are all stupid";
 const admin = await administrator(env.EIDER_ROMEO);
-let zoe, bob, teacher, room;
+let zoe, bob, teacher, room, phone;
 
 /** Writes a workbook with a title, each class in a merged cell, and a total. Returns its path. */
 function workbook(classes) {
@@ -71,18 +75,10 @@ async function enrol(name) {
   return person(name);
 }
 
-/** Reports a message of the class's room on a phone. */
-async function reportInWebClient(name, text) {
-  const page = await freshWindow();
-  await page.setViewport({ width: 390, height: 844 });
-  await page.goto(`${ORIGIN}/chat`);
-  await enterChat(page, address(name));
-  const message = `::-p-xpath(//converse-chat-message[contains(., "${text}")])`;
-  await page.locator(`${message} converse-message-actions .dropdown-toggle`).click();
-  await page.locator(`${message} .chat-msg__action-report`).click();
-  await click(page, "converse-confirm-modal [type=submit]");
-  await shows(page, ".modal", "The report was sent");
-  await page.close();
+/** Bob corrects one of his messages in the class's room. */
+function correct(id, text) {
+  const replace = xml("replace", { xmlns: "urn:xmpp:message-correct:0", id });
+  return bob.client.send(xml("message", { to: room, type: "groupchat", id: text }, xml("body", {}, text), replace));
 }
 
 async function editGroup(name, values) {
@@ -132,24 +128,53 @@ await step("pupils see the teachers, and only teachers talk to the outside", asy
   await ping(teacher);
   await assert.rejects(ping(zoe), { name: "StanzaError" });
 });
-await step("a report leads to the writer, the retraction and a ban", async () => {
+await step("a moderator removes an edited message, of which no version is left, and mutes its writer", async () => {
   [room] = await zoe.rooms();
   await zoe.join(room, "Zoë");
   await bob.join(room, "Phantom");
+  await bob.say(room, "Maths is for loosers", "groupchat");
+  await correct("Maths is for loosers", "Maths is for losers");
+  await zoe.hears("Maths is for losers");
+  await succeed("room", "set", room, "--admin", env.EIDER_JULIET);
+
+  const moderator = await login(env.EIDER_JULIET);
+  await moderator.press("New chat", "Join a group");
+  await moderator.fill("Address of the group", room);
+  await moderator.press("Join", "Chat options", "Group info", "Options for 王小明", "Mute in this group");
+  await moderator.sees(items("Members"), "王小明", "Muted");
+  await bob.say(room, "Unfair", "groupchat");
+  await bob.client.stanza("the refusal", ({ attrs }) => attrs.id === "Unfair" && attrs.type === "error");
+  await moderator.press("Options for 王小明", "Allow to write");
+  await moderator.lacks(items("Members"), "Muted");
+  await moderator.press("Close");
+  await moderator.onMessage("losers", "Delete", "Delete for everyone");
+  await zoe.client.stanza("the moderation", (one) => one.getChild("retract"));
+  await moderator.page.close();
+
+  phone = await login(address("s1001"));
+  await phone.page.setViewport({ width: 390, height: 844 });
+  await phone.open("五1班");
+  await phone.reads("An admin removed this message");
+  assert.doesNotMatch((await phone.texts("body")).join(), /Maths/);
+});
+await step("a report of an edited message leads to its first text, the writer, the retraction and a ban", async () => {
   await bob.say(room, "Homework is on page 12", "groupchat");
   await bob.say(room, INSULT, "groupchat");
   const id = (await zoe.hears(INSULT)).getChild("stanza-id");
-  await reportInWebClient("s1001", INSULT);
+  await correct(INSULT, "You are all super");
+  await phone.onMessage("You are all super", "Report and block", "Report and block");
+  await phone.lacks("dialog[open]");
   await admin.go("Overview");
   await admin.sees("school-overview", address("s1002"));
   await admin.go("View");
   await admin.sees("school-report", "王小明");
+  await shows(admin.page, "main", INSULT);
   await admin.open("Retract and ban");
   await admin.sees("school-resolve", address("s1002"));
   await admin.go("Apply");
   await shows(admin.page, "tbody", "Retracted");
-  const retraction = await zoe.client.stanza("the retraction", (one) => one.getChild("retract"));
-  assert.equal(retraction.getChild("retract").attrs.id, id.attrs.id);
+  await zoe.client.stanza("the retraction", (one) => one.getChild("retract")?.attrs.id === id.attrs.id);
+  await phone.lacks(MESSAGES, "You are all");
   assert.equal(await bob.join(room, "Ghost"), "forbidden");
 });
 await step("a teacher who is added to the class reads its history", async () => {
@@ -178,6 +203,9 @@ await step("next year, the class moves up with its room and the ban, and the lea
   assert.deepEqual(await zoe.contacts(), ["Tina Weber (六1班,教师)", "王小明 (六1班)"]);
   assert.deepEqual(await zoe.rooms(), [room]);
   assert.equal(await bob.join(room, "Spirit"), "forbidden");
+  await phone.press("Back");
+  await phone.sees(CHATS, "六1班");
+  await phone.lacks("li", "李娜");
 });
 await step("the new class gets another room, and cannot enter the old one", async () => {
   await admin.open("Print QR codes");

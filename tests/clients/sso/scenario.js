@@ -1,6 +1,8 @@
 // From the provider's login page to a chat: Anna signs in, creates a device password for slixmpp, and signs in to the web client.
 import { execFileSync } from "node:child_process";
-import { ORIGIN, checkWindows, chatWith, env, finish, follow, login, phone, say, scan, see, shows, step } from "./browser.js";
+import { ORIGIN, checkWindows, env, finish, follow, phone, scan, see, step } from "./browser.js";
+import { user } from "./chat.js";
+import { person } from "./people.js";
 
 const ANNA = `anna@${env.EIDER_HOST}`;
 const page = await phone("Pixel 5");
@@ -35,23 +37,22 @@ await step("slixmpp logs in with a device password, by SCRAM and by PLAIN", asyn
   execFileSync("../slixmpp/run", ["sso.py"], { env: account, stdio: ["ignore", 2, 2] });
 });
 await step("Anna signs in to the web client at the provider, and chats", async () => {
-  const romeo = await login(env.EIDER_ROMEO);
-  const anna = await phone("Pixel 5");
-  await anna.setJavaScriptEnabled(true);
-  await anna.goto(await page.$eval("a.button", (link) => link.href));
-  await anna.waitForSelector(".sign-in");
-  await see(anna, "Sign in with your organisation", "sso-chat");
-  await follow(anna, ".sign-in");
-  await anna.type("[name=user]", "anna");
-  await follow(anna, "button");
-  await anna.waitForSelector("converse-user-profile");
-  const cookies = await anna.browserContext().cookies();
+  const romeo = await person("sso-romeo");
+  const anna = user(await phone("Pixel 5"));
+  await anna.page.setJavaScriptEnabled(true);
+  await anna.page.goto(await page.$eval("a.button", (link) => link.href));
+  const signIn = await anna.control("Sign in with your organisation");
+  await see(anna.page, "Sign in with your organisation", "sso-chat");
+  await Promise.all([anna.page.waitForNavigation(), signIn.click()]);
+  await anna.page.type("[name=user]", "anna");
+  await follow(anna.page, "button");
+  await anna.hasList();
+  const cookies = await anna.page.browserContext().cookies();
   if (cookies.some((cookie) => cookie.name.includes("eider"))) throw new Error("the login is still in a cookie");
-  await anna.reload();
-  await chatWith(anna, env.EIDER_ROMEO);
-  await chatWith(romeo, ANNA);
-  await say(anna, "Here I am");
-  await shows(romeo, ".chat-msg__text", "Here I am");
+  await anna.page.reload();
+  await anna.writeTo(env.EIDER_ROMEO);
+  await anna.say("Here I am");
+  await romeo.hears("Here I am");
 });
 await checkWindows();
 await step("Anna revokes a device password", async () => {

@@ -1,0 +1,136 @@
+// Two windows of /chat share photos, a voice message, and files that would steal the login.
+import { writeFileSync } from "node:fs";
+import { ORIGIN, TIMEOUT_MS, checkWindows, env, finish, step } from "./browser.js";
+import { CHATS, MESSAGES, items, login } from "./chat.js";
+
+// Red, 2 by 2.
+const PICTURE =
+  "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==";
+// Reads what the chat client keeps of its session, and shows how much that is.
+const THIEF = `(async () => {
+  const kept = [...Object.keys(localStorage), ...(await indexedDB.databases()).map((one) => one.name)];
+  document.documentElement.setAttribute("data-stolen", kept.length);
+})()`;
+const THIEVES = {
+  "thief.html": `<!DOCTYPE html><html><body><script>${THIEF}</script></body></html>`,
+  "thief.svg": `<svg xmlns="http://www.w3.org/2000/svg"><script><![CDATA[${THIEF}]]></script></svg>`,
+};
+
+function save(name, content) {
+  writeFileSync(`${env.HOME}/${name}`, content);
+  return `${env.HOME}/${name}`;
+}
+
+/** Has a window see files without these headers. */
+async function strip(devtools, without) {
+  await devtools.send("Fetch.enable", { patterns: [{ requestStage: "Response" }] });
+  devtools.on("Fetch.requestPaused", async ({ requestId, responseStatusCode: responseCode, responseHeaders }) => {
+    const kept = responseHeaders?.filter(({ name }) => !without.includes(name.toLowerCase()));
+    const got = kept && (await devtools.send("Fetch.getResponseBody", { requestId }).catch(() => undefined));
+    if (!got) return devtools.send("Fetch.continueRequest", { requestId }).catch(() => {});
+    const body = got.base64Encoded ? got.body : Buffer.from(got.body).toString("base64");
+    // The window may be gone before its icon has come.
+    const fulfilled = { requestId, responseCode, responseHeaders: kept, body };
+    await devtools.send("Fetch.fulfillRequest", fulfilled).catch(() => {});
+  });
+}
+
+/** Opens a file in a window beside the chat client's own; how much it has read there within a time. */
+async function stolen(beside, address, without, patience) {
+  const page = await beside.browserContext().newPage();
+  try {
+    const devtools = await page.createCDPSession();
+    if (without.length) await strip(devtools, without);
+    const failure = await page.goto(address).then(() => "", (error) => error.message);
+    if (failure) return failure.includes("ERR_ABORTED") ? "a download" : failure;
+    for (const end = Date.now() + patience; Date.now() < end; await new Promise((next) => setTimeout(next, 100))) {
+      // Without a script: where pages may run none, ours would not either.
+      const { root } = await devtools.send("DOM.getDocument", { depth: 1 });
+      const attributes = root.children?.at(-1)?.attributes ?? [];
+      const at = attributes.indexOf("data-stolen");
+      if (at >= 0) return `${attributes[at + 1]} names`;
+    }
+    return "nothing";
+  } finally {
+    await page.close();
+  }
+}
+
+let romeo;
+let juliet;
+await step("two windows log in", async () => {
+  [romeo, juliet] = [await login(env.EIDER_ROMEO), await login(env.EIDER_JULIET)];
+});
+const picture = save("picture.png", Buffer.from(PICTURE, "base64"));
+await step("he chooses a name and a photo, and she accepts his contact request", async () => {
+  await romeo.press("Your profile", "Change name");
+  await romeo.fill("Name", "Romeo");
+  await romeo.press("Save");
+  await romeo.chooseFile("Change photo", picture);
+  await romeo.sees("img[src^='blob:']");
+  await romeo.inspect("sharing-profile");
+  await romeo.press("Close");
+  await romeo.writeTo(env.EIDER_JULIET);
+  await romeo.press("Chat options", "Contact info", "Add to contacts", "Close");
+
+  await juliet.sees(items("Invitations and requests"), env.EIDER_ROMEO);
+  await juliet.press("Accept");
+  await juliet.say("Hello");
+  await romeo.reads("Hello");
+  await juliet.sees(`${CHATS}:has(img)`, "Romeo");
+});
+await step("photos are attached by button, paste and drop, and are seen", async () => {
+  await romeo.chooseFile("Attach a photo or file", picture);
+  await romeo.sees(items("Attachments"));
+  for (const type of ["paste", "drop"]) {
+    await (await romeo.control("Message")).evaluate((field, type, base64) => {
+      const data = new DataTransfer();
+      data.items.add(new File([Uint8Array.from(atob(base64), (byte) => byte.charCodeAt())], `${type}.png`, { type: "image/png" }));
+      const Kind = type === "paste" ? ClipboardEvent : DragEvent;
+      field.dispatchEvent(new Kind(type, { clipboardData: data, dataTransfer: data, bubbles: true, cancelable: true }));
+    }, type, PICTURE);
+    await romeo.sees(`img[alt="${type}.png"]`);
+  }
+  await romeo.say("From the garden");
+  await juliet.sees(`${MESSAGES}:has(img)`, "From the garden");
+  await juliet.page.waitForFunction(() => [...document.images].filter((image) => image.naturalWidth === 2).length === 3);
+});
+await step("a voice message is recorded, and can be played", async () => {
+  await romeo.press("Record a voice message");
+  await romeo.sees("[role=timer]", "Recording");
+  await romeo.lacks("[role=timer]", "0:00");
+  await romeo.press("Send");
+  await juliet.control("Play");
+  await juliet.page.waitForFunction(() => document.querySelector("audio").duration > 0);
+  await juliet.inspect("sharing-media");
+});
+for (const [name, content] of Object.entries(THIEVES)) {
+  await step(`${name} reads nothing of the session`, async () => {
+    await romeo.chooseFile("Attach a photo or file", save(name, content));
+    await romeo.press("Send");
+    const link = await juliet.sees(`a[href$="${name}"]`);
+    const address = await link.evaluate((one) => one.href);
+    const disposition = "content-disposition";
+    const got = [
+      await stolen(juliet.page, address, [], 1_000),
+      await stolen(juliet.page, address, [disposition], 1_000),
+      // Where it is neither a download nor in a sandbox it reads: else the lines above show nothing.
+      await stolen(juliet.page, address, [disposition, "content-security-policy"], TIMEOUT_MS),
+    ];
+    // Members name their own port in addresses, where there is nothing to read.
+    const could = new URL(address).origin === new URL(ORIGIN).origin
+      ? /^a download,nothing,[1-9]\d* names$/
+      : /^a download,nothing,0 names$/;
+    if (!could.test(got.join())) throw new Error(got.join());
+  });
+}
+await step("she blocks him, and deletes the chat", async () => {
+  await juliet.press("Chat options", "Block", "Block");
+  await juliet.control("Unblock");
+  await romeo.say("Why?");
+  await romeo.reads("Why?", "Not sent");
+  await juliet.press("Chat options", "Delete chat", "Delete chat");
+  await juliet.lacks(CHATS);
+});
+await checkWindows();
+await finish();
