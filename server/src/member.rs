@@ -15,7 +15,7 @@ mod failed_logins;
 mod joining;
 mod local_ca;
 mod lost_cluster;
-mod record;
+pub(crate) mod record;
 mod removal;
 mod replacement;
 mod requests;

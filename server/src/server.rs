@@ -27,7 +27,6 @@ use eider_admin::commands::{
 use eider_admin::monitoring::alerts;
 use eider_admin::monitoring::metrics::host_limits;
 use eider_admin::operations::components;
-use eider_admin::runtime::archive_databases::IsShared;
 use eider_admin::runtime::log::LogControl;
 use eider_admin::runtime::reload::Reloader;
 use eider_admin::runtime::{health, maintenance};
@@ -105,8 +104,8 @@ pub(crate) struct Setup {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) calls: Arc<Calls>,
-    /// Set on a cluster member. It tells whether all members have a given archive database in their configuration.
-    pub(crate) is_archive_shared: Arc<OnceLock<IsShared>>,
+    /// Set on a cluster member, for the members' records.
+    pub(crate) member_records: Arc<OnceLock<raft_store::Store>>,
     alerts: Arc<alerts::LatestReport>,
     /// The SCRAM keys that some accounts of each host lack. They decide which SASL mechanisms the host does not offer.
     withheld: Arc<stream::MissingKeysCache>,
@@ -162,7 +161,7 @@ async fn begin(start: Start) -> Result<Setup, Error> {
         lifecycle,
         metrics,
         calls: Arc::default(),
-        is_archive_shared: Arc::default(),
+        member_records: Arc::default(),
         alerts: Arc::default(),
         withheld: Arc::default(),
         tracer: Tracer::new(),

@@ -126,6 +126,7 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     // Only the new message is left in the main database, with one row for Anna and one for Bert.
     ensure!(service.main.sql("eider", "SELECT count(*) FROM archive")? == "2");
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["archives"] == 2);
+    ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["compressed"] == true);
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
     let inbox = ask(&mut anna, "get", "<inbox xmlns='urn:xmpp:inbox:1'/>").await?;
     ensure!(inbox.contains(">old 30<"), "{inbox}");
@@ -222,8 +223,13 @@ async fn recent_messages_need_no_archive_database() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removal_waits_for_the_grace_time_but_an_erasure_does_not() -> Result<()> {
-    let mut service = Service::start(&["fsync=off"], 0, 30).await?;
-    service.add(1).await?;
+    let service = Service::start(&["fsync=off"], 0, 30).await?;
+    // This archive database is on the main database's server.
+    let url = service.main.database("a0")?;
+    service.server.change_config(&format!(
+        "storage = {{ move_grace_hours = 0, archives = [{{ name = 'a0', dsn = '{url}' }}] }}"
+    ))?;
+    service.server.command(&["reload".to_owned()], "").await?;
     service.until_moved().await?;
     let server = &service.server;
     server.change_config("storage.move_grace_hours = 48")?;
@@ -240,9 +246,8 @@ async fn a_removal_waits_for_the_grace_time_but_an_erasure_does_not() -> Result<
     let is_deleted = "EXISTS (SELECT FROM archive_discard WHERE is_done)";
     archives::until(&service.main, "eider", is_deleted).await?;
     let left = service
-        .archives
-        .server
-        .sql("a0", "SELECT count(*) FROM archive")?;
+        .main
+        .sql("a0", "SELECT sum(row_count) FROM archive_block")?;
     ensure!(left == "29", "{left} rows");
     Ok(())
 }

@@ -53,7 +53,14 @@ pub async fn run(global: &Global, command: ArchiveDb) -> Result<(), Failure> {
     } else {
         let rows: Vec<_> = all.databases.into_iter().map(row).collect();
         let heading = [
-            "name", "state", "archives", "moving", "waiting", "size", "problem",
+            "name",
+            "state",
+            "archives",
+            "moving",
+            "waiting",
+            "size",
+            "compressed",
+            "problem",
         ];
         output::table(&heading, &rows, "no archive databases");
     }
@@ -68,6 +75,7 @@ fn row(one: operations::ArchiveDb) -> Vec<String> {
         one.moving.to_string(),
         one.waiting.to_string(),
         one.size_bytes.map(output::bytes).unwrap_or_default(),
+        if one.compressed { "yes" } else { "no" }.to_owned(),
         one.problem.unwrap_or_default(),
     ]
 }

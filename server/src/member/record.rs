@@ -65,12 +65,10 @@ struct OwnRecord {
 /// Starts a task that keeps this member's record up to date until the server stops.
 pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
     let (calls, store) = (member.setup.calls.clone(), member.store.clone());
-    let records = store.clone();
     // Two other parts read the members' records: one to check that all have an archive database, and calls to offer the TURN
     // servers of all members.
-    let is_shared = Box::new(move |name: &str| all_have_archive_database(&records, name));
     // A member starts its record only once.
-    let _ = member.setup.is_archive_shared.set(is_shared);
+    let _ = member.setup.member_records.set(store.clone());
     calls.join(move || all(&store).filter_map(|details| details.turn).collect());
     let mut record = OwnRecord {
         store: member.store.clone(),
@@ -111,7 +109,7 @@ fn all(store: &Store) -> impl Iterator<Item = MemberDetails> {
 
 /// Whether every running member has this archive database in its configuration. Members of version 0.2.0 publish no list of
 /// archive databases, and are ignored.
-fn all_have_archive_database(store: &Store, name: &str) -> bool {
+pub(crate) fn all_have_archive_database(store: &Store, name: &str) -> bool {
     let mut lists = all(store).filter_map(|details| details.archive_databases);
     lists.all(|names| names.iter().any(|listed| listed == name))
 }
@@ -123,7 +121,7 @@ fn saved_level(store: &Store) -> FeatureLevel {
 }
 
 /// Whether all members support this level. `None` while that is unknown, because one is down or still starting.
-pub(super) fn is_supported_by_all(store: &Store, level: FeatureLevel) -> Option<bool> {
+pub(crate) fn is_supported_by_all(store: &Store, level: FeatureLevel) -> Option<bool> {
     if all(store).any(|details| level_of(details) < Some(level)) {
         return Some(false);
     }

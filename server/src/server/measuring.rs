@@ -13,10 +13,13 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{clock, tasks};
 use eider_config::Config;
+use eider_core::peers::FeatureLevel;
+use eider_storage::ArchiveFormat;
 use eider_tls::{TlsContext, acme};
 
 use super::Setup;
 use super::core::Core;
+use crate::member::record;
 
 /// Registers the core's metrics, and starts recording their history.
 pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
@@ -69,16 +72,32 @@ fn watch_archive_databases(setup: &Setup, core: &Core) {
     let peers = core.parts.sessions.peers.clone();
     let may_move = Box::new(move || peers.serves(Slot::KEEPER));
     // An archive database is *shared* if every member has it in its configuration. No messages are moved to it before that,
-    // because some members could not read them. Only a cluster member sets this check; without it, all count as shared.
-    let of_cluster = setup.is_archive_shared.clone();
-    let is_shared =
-        Box::new(move |name: &str| of_cluster.get().is_none_or(|is_shared| is_shared(name)));
+    // because some members could not read them. Only a cluster member has records; without them, all count as shared.
+    let records = setup.member_records.clone();
+    let is_shared = Box::new(move |name: &str| {
+        records
+            .get()
+            .is_none_or(|store| record::all_have_archive_database(store, name))
+    });
+
+    let peers = core.parts.sessions.peers.clone();
+    let records = setup.member_records.clone();
+    let common_format = Box::new(move || {
+        if peers.all_support(FeatureLevel::V0_4) {
+            return Some(ArchiveFormat::Blocks);
+        }
+        // A format is permanent, so a member that is only starting must not count as an older one.
+        let has_older = !record::is_supported_by_all(records.get()?, FeatureLevel::V0_4)?;
+        has_older.then_some(ArchiveFormat::Rows)
+    });
+
     let running = archive_databases::run(
         core.parts.storage.clone(),
         setup.reloader.watch(),
         setup.metrics.clone(),
         may_move,
         is_shared,
+        common_format,
     );
     tasks::spawn(
         setup

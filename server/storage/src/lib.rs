@@ -113,7 +113,7 @@ pub use outbox::{Outbox, OutboxCleared, OutboxMessage, OutboxRow};
 pub use packing::stanza_of;
 pub use password::Password;
 pub use postgres::archive_databases::{
-    ArchiveDatabaseStatus, ArchiveDatabases, ArchiveMover, ErasedRooms, MoveStep,
+    ArchiveDatabaseStatus, ArchiveDatabases, ArchiveFormat, ArchiveMover, ErasedRooms, MoveStep,
 };
 pub use postgres::members::ownership::{DatabaseIdentity, Ownership, OwningCluster};
 pub use postgres::members::{Founded, Members};

@@ -7,6 +7,7 @@ mod activity;
 mod archive;
 pub(crate) mod archive_databases;
 mod archive_query;
+mod archive_reader;
 mod archive_scan;
 mod archive_search;
 mod clients;
@@ -150,10 +151,15 @@ impl Postgres {
 
     /// Opens a dedicated connection for work that may take hours.
     pub(crate) async fn console(config: &PostgresConfig) -> Result<PooledConnection, Error> {
-        let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
-        let pool = Pool::new("console", setup, 1, config.deadline);
-        pool.acquire_until(Instant::now() + maintenance::CONSOLE_DEADLINE)
+        Postgres::console_pool(config)?
+            .acquire_until(Instant::now() + maintenance::CONSOLE_DEADLINE)
             .await
+    }
+
+    /// The pool of one such connection, which is opened on first use.
+    fn console_pool(config: &PostgresConfig) -> Result<Arc<Pool>, Error> {
+        let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
+        Ok(Pool::new("console", setup, 1, config.deadline))
     }
 
     /// Opens a dedicated connection for a copy. It holds the writer's lock, so that no server can write meanwhile.

@@ -144,6 +144,13 @@ impl SearchTerms {
         }
     }
 
+    /// Whether the [`joined_words`] of a text have all terms.
+    pub(crate) fn are_in(&self, joined: &str) -> bool {
+        let has_part = |part: &String| joined.contains(part.as_str());
+        let has_word = |word: &String| has_part(word) && joined.split(' ').any(|one| one == word);
+        self.words.iter().all(has_word) && self.parts.iter().all(has_part)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.words.is_empty() && self.parts.is_empty()
     }

@@ -100,7 +100,7 @@ impl History {
         let is_empty = |name| {
             self.archives
                 .server
-                .sql(name, "SELECT count(*) = 0 FROM archive")
+                .sql(name, "SELECT count(*) = 0 FROM archive_block")
         };
         ensure!(
             is_empty("a0")? == "t" && is_empty("a3")? == "f",

@@ -1,6 +1,6 @@
 //! Operations on the archive databases of `[[storage.archives]]`.
 
-use eider_storage::{ArchiveDatabaseStatus, ArchiveDatabases};
+use eider_storage::{ArchiveDatabaseStatus, ArchiveDatabases, ArchiveFormat};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
@@ -60,6 +60,9 @@ pub struct ArchiveDb {
     pub waiting: u64,
     /// Its size on disk, if it answers.
     pub size_bytes: Option<u64>,
+    /// Whether it stores compressed blocks, which versions before 0.4.0 cannot read.
+    #[serde(default)]
+    pub compressed: bool,
 }
 
 /// The result of accepting a loss.
@@ -84,6 +87,7 @@ impl From<ArchiveDatabaseStatus> for ArchiveDb {
             moving: status.moving,
             waiting: status.waiting,
             size_bytes: status.size_bytes,
+            compressed: status.format == ArchiveFormat::Blocks,
         }
     }
 }

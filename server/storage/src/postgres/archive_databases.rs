@@ -15,12 +15,14 @@
 //! database lists obsolete copies in `archive_discard`, for the mover to delete.
 
 mod amendments;
+mod blocks;
 mod claim;
 mod copy_state;
 mod copy_updates;
 mod database;
 mod draining;
 pub(super) mod erasure;
+mod formats;
 mod health;
 mod offloading;
 mod placement;
@@ -42,6 +44,7 @@ use tokio::time::Instant;
 
 use self::database::Database;
 pub use self::erasure::ErasedRooms;
+pub use self::formats::ArchiveFormat;
 pub use self::scheduler::{ArchiveMover, MoveStep};
 use super::get;
 use super::pool::{Pool, PooledConnection, Statement};
@@ -56,6 +59,7 @@ const MAIN_DEADLINE: Duration = Duration::from_secs(600);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ArchiveDatabaseStatus {
     pub name: String,
+    pub format: ArchiveFormat,
     /// Whether the operator has asked to move everything out of it.
     pub is_draining: bool,
     /// Whether any owner is assigned to the database, or an obsolete copy still has to be deleted from it.
@@ -87,6 +91,17 @@ struct Registration {
     is_used: bool,
     /// Whether the database lacks rows that were moved to it.
     has_missing: bool,
+    /// Whether a damaged block is recorded.
+    has_damage: bool,
+    /// The format that the mover last saw. The archive database itself decides how it is read.
+    format: ArchiveFormat,
+}
+
+impl Registration {
+    /// Whether the operator may still replace the database with a backup. Nothing moves there meanwhile.
+    fn needs_repair(&self) -> bool {
+        self.has_missing || self.has_damage
+    }
 }
 
 /// The configured archive databases of a main database.
@@ -120,7 +135,7 @@ impl ArchiveDatabases {
         for (name, url) in archives {
             all.push(match self.named(name) {
                 Ok(existing) if existing.url == *url => existing,
-                _ => Arc::new(Database::new(&self.config, name, url)?),
+                _ => Arc::new(Database::new(&self.config, self.login.clone(), name, url)?),
             });
         }
         *self.all.lock() = all;
@@ -158,13 +173,13 @@ impl ArchiveDatabases {
 
     async fn registrations(&self) -> Result<Vec<Registration>, Error> {
         // The three conditions joined by `OR` are `is_used`: an owner is in the database, is moving to it, or has left a copy
-        // that is not deleted yet. The last `EXISTS` is `has_missing`. `min` and `OFFSET 0` steer the planner to the indexes.
+        // that is not deleted yet. The next `EXISTS` is `has_missing`. `min` and `OFFSET 0` steer the planner to the indexes.
         let sql = "SELECT name, id, generation, is_draining,
                    (SELECT min(database) FROM archive_placement WHERE database >= name) IS NOT DISTINCT FROM name
                    OR EXISTS (SELECT FROM archive_placement WHERE next_database = name OFFSET 0)
                    OR EXISTS (SELECT FROM archive_discard WHERE database = name AND NOT is_done OFFSET 0),
                    EXISTS (SELECT FROM archive_placement WHERE database = name AND is_missing OFFSET 0),
-                   next_generation, reconciled_at
+                   next_generation, reconciled_at, has_blocks, EXISTS (SELECT FROM archive_damage WHERE database = name)
                    FROM archive_database ORDER BY name";
         let rows = self.login.acquire().await?.all(sqlx::query(sql)).await?;
         let registration = |row: &PgRow| -> Result<Registration, Error> {
@@ -177,6 +192,8 @@ impl ArchiveDatabases {
                 is_draining: get(row, 3)?,
                 is_used: get(row, 4)?,
                 has_missing: get(row, 5)?,
+                has_damage: get(row, 9)?,
+                format: ArchiveFormat::from_has_blocks(get(row, 8)?),
             })
         };
         rows.iter().map(registration).collect()
@@ -215,24 +232,29 @@ impl ArchiveDatabases {
     }
 
     /// Reports only a database's most important problem. The first is that the servers of another main database, such as the
-    /// original of a test copy, have *claimed* the right to change it. The second is that it fails its check, and the third that
-    /// the mover's work on it fails.
+    /// original of a test copy, have *claimed* the right to change it. The second is that it fails its check, the third that
+    /// it has a damaged block, and the last that the mover's work on it fails.
     async fn check_one(&self, registration: Registration) -> ArchiveDatabaseStatus {
         let problem = match self.named(&registration.name) {
             Ok(database) => {
                 let problem = database.check(&registration).await;
                 if self.is_claimed_by_others(&database).await {
                     Some(claim::CLAIMED.to_owned())
-                } else if problem.is_none() {
-                    self.work_problem(&database).await
-                } else {
+                } else if problem.is_some() {
                     problem
+                } else if registration.has_damage
+                    && self.is_still_damaged(&database, &registration.id).await != Ok(false)
+                {
+                    Some(database::DAMAGED.to_owned())
+                } else {
+                    self.work_problem(&database).await
                 }
             }
             Err(_) => Some(database::NOT_CONFIGURED.to_owned()),
         };
         ArchiveDatabaseStatus {
             name: registration.name,
+            format: registration.format,
             is_draining: registration.is_draining,
             is_used: registration.is_used,
             problem,
@@ -292,22 +314,27 @@ impl ArchiveDatabases {
     }
 
     /// Accepts that the messages which a database lacks are lost, so that it is used again. No messages are written. Instead, the
-    /// records in both databases are changed so that each copy counts as complete with the rows that it has.
+    /// records in both databases are changed so that each copy counts as complete with the rows that it has. The blocks that were
+    /// reported as damaged are deleted.
     ///
     /// Returns the number of affected owners, or `None` if the name is unknown.
     pub fn accept_loss<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<u64>, Error>> {
         Box::pin(async move {
             let all = self.register().await?;
-            let Some(Registration { id, .. }) = all.into_iter().find(|r| r.name == name) else {
+            let Some(Registration { id, format, .. }) = all.into_iter().find(|r| r.name == name)
+            else {
                 return Ok(None);
             };
             let database = self.named(name)?;
-            // The database may have been replaced by an empty one, so `true` allows creating its tables. The claim fails if the
+            // The database may have been replaced by an empty one, whose tables are then created. The claim fails if the
             // servers of another main database use it.
-            database.prepare(&id, true).await?;
-            self.claim(&database, &mut database.for_mover(&id).await?)
+            database.prepare(&id, Some(format)).await?;
+            self.claim(&database, &mut *database.for_mover(&id).await?)
                 .await?;
-            let (mut after, mut affected) = (0_i64, 0);
+            let damaged = self.drop_damaged(&database, &id).await?;
+
+            let mut affected = damaged.len() as u64;
+            let mut after = 0_i64;
             loop {
                 // Reads the next batch of owners that have moved rows. Column 0 is the last owner, after which the next batch
                 // starts. Columns 1 to 4 are arrays, and become `$1` to `$4` of the statement below. The first three have one
@@ -342,7 +369,10 @@ impl ArchiveDatabases {
                 let changed = database.for_mover(&id).await?.write(statement).await?;
                 let owners = changed.iter().map(|row| get::<i64>(row, 0));
                 let owners = owners.collect::<Result<Vec<i64>, Error>>()?;
-                affected += owners.len() as u64;
+                affected += owners
+                    .iter()
+                    .filter(|owner| !damaged.contains(owner))
+                    .count() as u64;
                 // A placement's checksum covers the positions of the moved rows, so it would still reveal the loss. Once it is
                 // cleared, the mover computes a new one from the copy. The new `version` makes a step of the mover fail if that
                 // step has read the old placement.

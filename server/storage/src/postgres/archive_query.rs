@@ -14,6 +14,7 @@
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
 
+use super::archive_reader::ArchiveReader;
 use super::archive_scan::{Scan, newest_row_watermark, order};
 use super::pool::PooledConnection;
 use super::{get, scalar};
@@ -85,18 +86,18 @@ pub(super) async fn clock_steps_for(
 
 /// The scan's exclusive position bounds, narrowed to the time range of its filter.
 async fn bounds(
-    pooled: &mut PooledConnection,
+    reader: &mut dyn ArchiveReader,
     scan: &Scan<'_>,
     steps: &ClockSteps,
 ) -> Result<(i64, i64), Error> {
     let (owner, filter, mut low, mut high) = (scan.owner, scan.filter, scan.low, scan.high);
     if let Some(start) = filter.start {
         let (start, _) = steps.around(start);
-        low = low.max(first_at_or_after(pooled, owner, start).await? - 1);
+        low = low.max(reader.first_at_or_after(owner, start).await? - 1);
     }
     if let Some(end) = filter.end {
         let (_, end) = steps.around(Timestamp(end.0.saturating_add(1)));
-        high = high.min(first_at_or_after(pooled, owner, end).await?);
+        high = high.min(reader.first_at_or_after(owner, end).await?);
     }
     Ok((low, high))
 }
@@ -165,13 +166,13 @@ impl Condition {
 
 /// Answers an archive query from one database: finds the page's rows, and counts all matches if the request asks for that.
 pub(super) async fn page(
-    pooled: &mut PooledConnection,
+    reader: &mut dyn ArchiveReader,
     owner: AccountId,
     filter: &ArchiveFilter,
     request: &PageRequest,
     steps: &ClockSteps,
 ) -> Result<ArchivePage, Error> {
-    Ok(page_and_test(pooled, owner, filter, request, steps, None)
+    Ok(page_and_test(reader, owner, filter, request, steps, None)
         .await?
         .0)
 }
@@ -179,7 +180,7 @@ pub(super) async fn page(
 /// Like [`page`], and also evaluates the SQL condition `test` after the last row was read, if possible in the same statement.
 /// In `test`, `$1` is the owner.
 pub(super) async fn page_and_test(
-    pooled: &mut PooledConnection,
+    reader: &mut dyn ArchiveReader,
     owner: AccountId,
     filter: &ArchiveFilter,
     request: &PageRequest,
@@ -194,7 +195,7 @@ pub(super) async fn page_and_test(
         request.direction,
         i64::from(request.count_max) + 1,
     );
-    (count_scan.low, count_scan.high) = bounds(pooled, &count_scan, steps).await?;
+    (count_scan.low, count_scan.high) = bounds(reader, &count_scan, steps).await?;
     let mut scan = count_scan.clone();
     scan.limit = i64::from(request.limit) + 1;
     match (request.anchor, request.direction) {
@@ -202,19 +203,15 @@ pub(super) async fn page_and_test(
         (Some(anchor), Direction::Backward) => scan.high = scan.high.min(anchor.0),
         (None, _) => {}
     }
-    // The full-text search runs first, and restricts the scan to the positions that it has found.
-    if let Some(text) = &filter.text {
-        scan.only = Some(scan.search(pooled, text).await?);
-    }
-    let (mut page, mut holds) = read_page(pooled, &scan, request, test).await?;
+    let (mut page, mut holds) = reader.read_page(scan, request, test).await?;
     if request.count_max > 0 {
         // A complete first page has all matches, which saves the second query.
         let count = if page.complete && request.anchor.is_none() {
             page.rows.len() as u64
         } else {
-            let count = count(pooled, &count_scan).await?;
+            let count = reader.count(&count_scan).await?;
             if let Some(test) = test {
-                holds = evaluate(pooled, owner, test).await?;
+                holds = evaluate(reader.pooled(), owner, test).await?;
             }
             count
         };
@@ -233,7 +230,7 @@ pub(super) async fn evaluate(
 }
 
 /// Counts the scan's matching rows, up to its limit.
-async fn count(pooled: &mut PooledConnection, scan: &Scan<'_>) -> Result<u64, Error> {
+pub(super) async fn count(pooled: &mut PooledConnection, scan: &Scan<'_>) -> Result<u64, Error> {
     if let Some(text) = &scan.filter.text {
         return Ok(scan.search(pooled, text).await?.len() as u64);
     }

@@ -3,6 +3,8 @@
 //! The archive table is partitioned by month. The positions of two months can overlap, for example after the clock was set back,
 //! so the function may return too many rows, and out of order. Each statement therefore sorts and limits its result again.
 
+use std::sync::LazyLock;
+
 use sqlx::AssertSqlSafe;
 
 use super::get;
@@ -75,21 +77,46 @@ impl<'s> Scan<'s> {
         }
     }
 
+    /// A scan of the archived rows above `after` and up to `up_to`.
+    pub(super) fn range(
+        owner: AccountId,
+        after: i64,
+        up_to: i64,
+        direction: Direction,
+        limit: i64,
+    ) -> Scan<'s> {
+        static ALL: LazyLock<ArchiveFilter> = LazyLock::new(ArchiveFilter::default);
+        Scan {
+            low: after,
+            high: up_to.saturating_add(1),
+            ..Scan::new(owner, &ALL, direction, limit)
+        }
+    }
+
+    /// Sorts `only`, and narrows the bounds to just outside it. An empty list makes `high` at most 0, so that nothing matches.
+    pub(super) fn narrow_to_listed(&mut self) {
+        if let Some(only) = &mut self.only {
+            only.sort_unstable();
+            only.dedup();
+            self.low = self
+                .low
+                .max(only.first().map_or(0, |pos| pos.saturating_sub(1)));
+            self.high = self
+                .high
+                .min(only.last().map_or(0, |pos| pos.saturating_add(1)));
+        }
+    }
+
     /// A statement that runs the scan as the table `scanned`, followed by `select`, whose own parameters start at `$14`.
     pub(super) fn statement(&self, select: &str) -> Statement<'static> {
         let is_backward = self.direction == Direction::Backward;
-        let (mut only, mut low, mut high) = (self.only.clone(), self.low, self.high);
-        // The function needs the positions in the order of the scan. Narrowing the bounds to just outside them lets it skip the
-        // other months. An empty list makes `high` at most 0, so that nothing matches.
-        if let Some(only) = &mut only {
-            only.sort_unstable();
-            only.dedup();
-            low = low.max(only.first().map_or(0, |pos| pos.saturating_sub(1)));
-            high = high.min(only.last().map_or(0, |pos| pos.saturating_add(1)));
-            if is_backward {
-                only.reverse();
-            }
+        // The function needs the positions in the order of the scan. Narrow bounds let it skip the other months.
+        let mut narrowed = self.clone();
+        narrowed.narrow_to_listed();
+        if is_backward && let Some(only) = &mut narrowed.only {
+            only.reverse();
         }
+
         let (peer, resource) = self.filter.with.clone().unzip();
         let after = self.last_seconds.map_or("$2".to_owned(), |seconds| {
             let newest = format!(
@@ -109,8 +136,8 @@ impl<'s> Scan<'s> {
         );
         sqlx::query(AssertSqlSafe(sql))
             .bind(self.owner.0)
-            .bind(low)
-            .bind(high.max(0))
+            .bind(narrowed.low)
+            .bind(narrowed.high.max(0))
             .bind(is_backward)
             .bind(self.limit)
             .bind(i32::from(self.mask))
@@ -118,7 +145,7 @@ impl<'s> Scan<'s> {
             .bind(resource.flatten())
             .bind(self.filter.start.map(|at| at.0))
             .bind(self.filter.end.map(|at| at.0))
-            .bind(only)
+            .bind(narrowed.only)
             .bind(self.terms.map(|terms| terms.words.clone()))
             .bind(self.terms.map(patterns))
     }

@@ -85,7 +85,8 @@ impl Setup {
         let mut settings = format!(
             "SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 2;
              SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off; SET eider.reads_compact = 'on';
-             SET eider.reads_archive_databases = 'on'; SET default_transaction_isolation = 'read committed'; {TIMEOUTS_OFF}"
+             SET eider.reads_archive_databases = 'on'; SET eider.reads_archive_blocks = 'on';
+             SET default_transaction_isolation = 'read committed'; {TIMEOUTS_OFF}"
         );
         match config.synchronous_commit.as_deref() {
             Some(value @ ("off" | "local" | "remote_write" | "on" | "remote_apply")) => {

@@ -33,10 +33,14 @@ pub(super) const LAST_BLOCK: &str =
 pub(super) type Hash = [u8; 2];
 
 pub(super) fn hash(word: &str) -> Hash {
-    // FNV-1a, folded.
-    let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-    let [a, b, c, d] = word.bytes().fold(0x811c_9dc5, step).to_be_bytes();
+    let [a, b, c, d] = long_hash(word).to_be_bytes();
     [a ^ c, b ^ d]
+}
+
+/// FNV-1a. It is stored too.
+pub(super) fn long_hash(text: &str) -> u32 {
+    let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+    text.bytes().fold(0x811c_9dc5, step)
 }
 
 /// Encodes a block. For each row with words, it has the distance from the previous position, the word count, and the hashes.
@@ -44,28 +48,35 @@ pub(super) fn encode(after_pos: i64, rows: &[(i64, Option<String>)]) -> Vec<u8> 
     let (mut out, mut previous) = (Vec::new(), after_pos);
     for (pos, words) in rows {
         let Some(words) = words else { continue };
-        for mut number in [(pos - previous) as u64, words.split(' ').count() as u64] {
-            // LEB128.
-            while number >= 0x80 {
-                out.push(number as u8 | 0x80);
-                number >>= 7;
-            }
-            out.push(number as u8);
-        }
+        put_number(&mut out, (pos - previous) as u64);
+        put_number(&mut out, words.split(' ').count() as u64);
         out.extend(words.split(' ').flat_map(hash));
         previous = *pos;
     }
     out
 }
 
-fn take_number(input: &mut &[u8]) -> Option<u64> {
+/// Writes LEB128.
+pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+pub(super) fn take_number(input: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *input.split_off_first()?;
+    let mut shift = 0;
+    while shift < 64
+        && let [byte, ref rest @ ..] = **input
+    {
+        *input = rest;
         number |= u64::from(byte & 0x7f) << shift;
         if byte < 0x80 {
             return Some(number);
         }
+        shift += 7;
     }
     None
 }

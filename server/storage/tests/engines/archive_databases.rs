@@ -12,9 +12,13 @@
 //! So the months are 186, 155, 124, 93, 62, 31 and 0 days old, and each has 100 rows of owner 0 and 5 of each other owner. A
 //! complete move takes 600, 30 and 9 rows. With `GRACE`, rows are copied but their originals stay. `count` takes a database and
 //! the rest of a `SELECT count(*) FROM` query. `clone_database` stands for a backup, and configuring the clone for a restore.
+//! An archive database has blocks, unless `create_with_rows` has named it.
 
+mod blocks;
+mod equal_answers;
 mod health;
 mod restores;
+mod stored;
 mod twins;
 
 use std::time::Duration;
@@ -129,10 +133,12 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     let twins = Twins::start().await;
     let all = [("a", "a"), ("b", "b"), ("c", "c"), ("d", "d")];
     // Each owner gets its own database. The main one still has all originals.
+    twins.create_with_rows("a").await;
+    twins.create_with_rows("b").await;
     twins.configure(&all[..3]);
     twins.run_mover(10, GRACE, 100).await;
     assert_eq!(
-        ["main", "a", "b", "c"].map(|name| twins.count(name, "archive")),
+        ["main", "a", "b", "c"].map(|name| twins.rows_in(name)),
         [770, 600, 30, 9]
     );
     // Change copied rows, and stop the mover halfway. It deletes 500 originals at a time, which leaves 100 of owner 0's.
@@ -157,7 +163,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     twins.assert_reads_agree().await;
     twins.move_old_rows().await;
     assert_eq!(
-        ["main", "a", "d"].map(|name| twins.count(name, "archive")),
+        ["main", "a", "d"].map(|name| twins.rows_in(name)),
         [UNMOVED_ROWS, 0, 599]
     );
     twins.configure(&all[1..]);
@@ -190,7 +196,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     twins.configure(&[]);
     assert_eq!(twins.databases().check().await.unwrap(), []);
     assert_eq!(
-        all.map(|(name, _)| twins.count(name, "archive") + twins.count(name, "archive_words")),
+        all.map(|(name, _)| twins.rows_in(name) + twins.count(name, "archive_words")),
         [0; 4]
     );
     twins.assert_reads_agree().await;
@@ -199,7 +205,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     let twins = Twins::start().await;
-    twins.configure(&[("a", "a")]);
+    twins.create_with_rows("a").await;
     // Back up `a` after the first step ("early"), and again when all rows are copied ("late"). Then restore the early backup,
     // and remove more rows from it. The originals still exist, so the mover must copy the missing rows again.
     twins.run_mover(10, GRACE, 1).await;
@@ -327,6 +333,7 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_movers_can_be_interrupted_anywhere() {
     let twins = Twins::start().await;
+    twins.create_with_rows("b").await;
     twins.configure(&[("a", "a"), ("b", "b")]);
     for round in 0..60 {
         // Drain `a` from round 20, and `b` too from round 40.
@@ -354,7 +361,7 @@ async fn two_movers_can_be_interrupted_anywhere() {
 }
 
 /// Pauses a mover before its first insert for the first owner into `table`, and runs `meanwhile`, which must resume it by
-/// committing. Afterwards, the archive database must have none of that owner's messages or words.
+/// committing. Afterwards, the archive database must have none of that owner's messages or peers.
 async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(OtherClient)) {
     twins.configure(&[("a", "a")]);
     // No row is this old, so it only creates the tables.
@@ -375,7 +382,7 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
     };
     // No mover runs after this step, as if it had crashed.
     tokio::join!(twins.run_mover(10, GRACE, 1), paused);
-    for table in ["archive", "archive_words"] {
+    for table in ["archive_block", "archive_block_peer"] {
         let rows = format!("{table} WHERE owner = {owner}");
         assert_eq!(twins.count("a", &rows), 0, "{table}");
     }
@@ -414,7 +421,7 @@ async fn a_paused_mover_leaves_no_rows_of_a_deleted_history() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_discard_waits_for_the_uncommitted_batch_of_a_paused_mover() {
     let twins = Twins::start().await;
-    pause_mover(&twins, "archive", async |mut pause: OtherClient| {
+    pause_mover(&twins, "archive_block", async |mut pause: OtherClient| {
         remove_first_owner(&twins).await;
         let resume = async move {
             // The paused mover is waiting for one lock. The second is awaited when the other mover's discard waits for it.

@@ -13,10 +13,10 @@
 use sqlx::postgres::PgRow;
 
 use super::database::Database;
+use super::formats::{Amendment, ArchiveConnection};
 use super::placement::Placement;
 use super::{ArchiveDatabases, database};
 use crate::postgres::archive_scan::Scan;
-use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position};
 
@@ -25,8 +25,8 @@ const STEP_AMENDMENTS: i64 = 50;
 
 impl ArchiveDatabases {
     /// Begins a snapshot (a read transaction) of the owner's archive database, in which the moved rows have all their amendments.
-    /// Fails if the database lacks moved rows. End the snapshot with [`PooledConnection::end`].
-    pub(super) async fn open(&self, placement: &Placement) -> Result<PooledConnection, Error> {
+    /// Fails if the database lacks moved rows. End the snapshot with `end`.
+    pub(super) async fn open(&self, placement: &Placement) -> Result<ArchiveConnection, Error> {
         let database = self.named(&placement.current.name)?;
         let mut archive = database.for_reads(&placement.current.id).await?;
         loop {
@@ -94,7 +94,7 @@ impl ArchiveDatabases {
     pub(super) async fn amend(
         &self,
         database: &Database,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         owner: AccountId,
         applied: i64,
     ) -> Result<bool, Error> {
@@ -105,40 +105,32 @@ impl ArchiveDatabases {
         }
         // Fails if the servers of another main database, such as the original of this clone, use the archive database.
         self.claim(database, archive).await?;
-        let owner = owner.0;
         database::begin(archive).await?;
         // Advance the copy's number in the same transaction as the changes. If it is no longer `applied`, no row is updated:
         // another connection was faster, and this batch must be skipped.
         let sql = "UPDATE archive_copy SET amended = $3 WHERE owner = $1 AND amended = $2";
         if archive
-            .execute(sqlx::query(sql).bind(owner).bind(applied).bind(last))
+            .execute(sqlx::query(sql).bind(owner.0).bind(applied).bind(last))
             .await?
             == 0
         {
             amendments.clear();
         }
-        // If no amendment was pending, the only row has neither a tombstone nor a peer, and just the number has changed.
+
+        let mut changes = Vec::new();
         for row in amendments {
-            let pos: Option<i64> = get(&row, 1)?;
-            if let Some(bytes) = get::<Option<Vec<u8>>>(&row, 2)? {
-                // Store the tombstone as the row's stanza. The search index, `archive_words`, has the hashes of the words for
-                // each block of rows above `after_pos` and up to `last_pos`. `w` clears them for this row's block, because they
-                // include the retracted words. Searches then read the rows of that block themselves.
-                let sql = "WITH w AS (UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2
-                           AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = $1 AND after_pos < $2))
-                           UPDATE archive SET own_bytes = $3, unpacked_size = NULL, words = NULL WHERE owner = $1 AND pos = $2";
-                archive
-                    .execute(sqlx::query(sql).bind(owner).bind(pos).bind(bytes))
-                    .await?;
-            }
-            if let Some(peer) = get::<Option<String>>(&row, 3)? {
-                let sql = "UPDATE archive SET peer = $3, peer_resource = NULL WHERE owner = $1 AND pos = $2";
-                archive
-                    .execute(sqlx::query(sql).bind(owner).bind(pos).bind(peer))
-                    .await?;
+            // If no amendment was pending, the only row has no position, and just the number has changed.
+            if let Some(pos) = get(&row, 1)? {
+                changes.push(Amendment {
+                    pos,
+                    tombstone: get(&row, 2)?,
+                    peer: get(&row, 3)?,
+                });
             }
         }
-        archive.end(Ok(true)).await
+        let amended = archive.copies().amend(owner, &changes).await;
+        archive.end(amended).await?;
+        Ok(true)
     }
 }
 
@@ -184,9 +176,8 @@ impl Postgres {
             });
             // Opening applies the amendments recorded above, so the scan finds only moved rows that still have the old peer.
             let mut archive = self.databases.open(&placement).await?;
-            let keys = Scan::new(owner, &filter, Direction::Forward, STEP_AMENDMENTS)
-                .keys(&mut archive)
-                .await;
+            let scan = Scan::new(owner, &filter, Direction::Forward, STEP_AMENDMENTS);
+            let keys = archive.copies().keys(&scan).await;
             moved = archive
                 .end(keys)
                 .await?

@@ -12,16 +12,15 @@
 //! Only the rows between the ends of that range and the ends of the moved rows are then read.
 
 use serde::Deserialize;
-use sqlx::AssertSqlSafe;
 
 use super::database::{LACKS_MESSAGES, unusable};
+use super::formats::ArchiveConnection;
 use super::placement::{Assignment, Placement};
-use crate::postgres::pool::PooledConnection;
-use crate::postgres::{get, scalar};
+use crate::postgres::scalar;
 use crate::{AccountId, Error};
 
 /// A prime that keeps the sum of billions of positions within 64 bits.
-const MODULUS: i64 = 1_000_000_007;
+pub(super) const MODULUS: i64 = 1_000_000_007;
 
 /// The checksum of rows with these positions. Checksums of separate rows can be added and subtracted.
 pub(super) fn checksum(positions: impl Iterator<Item = i64>) -> i64 {
@@ -51,7 +50,7 @@ impl CopyState {
     /// Reads the row as JSON, because a database with an older schema lacks the columns that `additions.sql` adds. Missing fields
     /// are 0.
     pub(super) async fn read(
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         owner: AccountId,
     ) -> Result<Option<CopyState>, Error> {
         let sql = "SELECT to_jsonb(c)::text FROM archive_copy c WHERE owner = $1";
@@ -70,7 +69,7 @@ impl CopyState {
     /// Whether the copy has exactly the moved rows. If the placement has no checksum, only the copy's bounds are compared.
     pub(super) async fn is_intact(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<bool, Error> {
@@ -89,7 +88,7 @@ impl CopyState {
     /// the moved rows differ from the checked range.
     pub(super) async fn checksum_of(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<i64, Error> {
@@ -116,7 +115,7 @@ impl CopyState {
     /// Makes the moved rows the checked range. The caller has locked the copy, and may then change the rows outside that range.
     pub(super) async fn store_checked_range(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<(), Error> {
@@ -132,11 +131,14 @@ impl CopyState {
 
 /// Whether a database has exactly the moved rows. Unlike [`CopyState::is_intact`], this reads all of them.
 pub(super) async fn has_all_rows(
-    archive: &mut PooledConnection,
+    archive: &mut ArchiveConnection,
     placement: &Placement,
 ) -> Result<bool, Error> {
     let up_to = placement.moved_up_to.max(placement.deleted_up_to);
-    let found = checksum_between(archive, placement.owner, placement.deleted_up_to, up_to).await?;
+    let found = archive
+        .copies()
+        .verified_checksum(placement.owner, placement.deleted_up_to, up_to)
+        .await?;
     Ok(placement.checksum.is_none_or(|expected| found == expected))
 }
 
@@ -150,7 +152,7 @@ fn checked_range(placement: &Placement, copy: &Assignment) -> Option<(i64, i64)>
 /// The checksum of the rows above the position `from` and up to `to`. If `to` is the lower one, it is the negated checksum of the
 /// rows between the two.
 async fn checksum_between(
-    archive: &mut PooledConnection,
+    archive: &mut ArchiveConnection,
     owner: AccountId,
     from: i64,
     to: i64,
@@ -158,14 +160,10 @@ async fn checksum_between(
     if from == to {
         return Ok(0);
     }
-    let sql = format!(
-        "SELECT coalesce(sum(pos % {MODULUS} + 1), 0)::bigint FROM archive WHERE owner = $1 AND pos > $2 AND pos <= $3"
-    );
-    let statement = sqlx::query(AssertSqlSafe(sql))
-        .bind(owner.0)
-        .bind(from.min(to))
-        .bind(from.max(to));
-    let sum: i64 = get(&archive.one(statement).await?, 0)?;
+    let sum = archive
+        .copies()
+        .checksum(owner, from.min(to), from.max(to))
+        .await?;
     Ok(sum * (to - from).signum())
 }
 
@@ -173,7 +171,7 @@ impl Placement {
     /// Reads the state of the copy in the current archive database. Fails unless that copy has exactly the moved rows.
     pub(super) async fn verified_state(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
     ) -> Result<CopyState, Error> {
         if let Some(state) = CopyState::read(archive, self.owner).await?
             && state.is_intact(archive, self, &self.current).await?

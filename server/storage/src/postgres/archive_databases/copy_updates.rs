@@ -15,11 +15,11 @@
 
 use super::copy_state::CopyState;
 use super::database::{self, Database};
+use super::formats::ArchiveConnection;
 use super::placement::{Assignment, CHANGED, Placement};
 use super::scheduler::STEP_OWNERS;
-use super::{ArchiveMover, Registration, rows};
+use super::{ArchiveMover, Registration};
 use crate::postgres::get;
-use crate::postgres::pool::PooledConnection;
 use crate::{AccountId, Error};
 
 /// The grace time of one archive database, in microseconds and by the main database's clock.
@@ -94,7 +94,7 @@ impl ArchiveMover<'_> {
     async fn apply_changes(
         &mut self,
         database: &Database,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         placement: &Placement,
         copy: &Assignment,
     ) -> Result<bool, Error> {
@@ -111,11 +111,9 @@ impl ArchiveMover<'_> {
             return Ok(true);
         }
         let expired = self.expired_up_to(placement).await?;
-        database::begin(archive).await?;
         // Locks the copy. This waits for a batch that was read before the deletion and is still being appended, which could
         // otherwise bring deleted rows back.
-        let lock = sqlx::query("SELECT 1 FROM archive_copy WHERE owner = $1 FOR UPDATE");
-        archive.execute(lock.bind(owner.0)).await?;
+        database::begin_locked(archive, owner).await?;
         let more = self.delete_outside(archive, placement, copy, expired).await;
         archive.end(more).await
     }
@@ -150,7 +148,7 @@ impl ArchiveMover<'_> {
     /// there may be more.
     async fn delete_outside(
         &mut self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         placement: &Placement,
         copy: &Assignment,
         expired_up_to: i64,
@@ -167,20 +165,15 @@ impl ArchiveMover<'_> {
             archive
                 .execute(sqlx::query(sql).bind(owner.0).bind(expired_up_to))
                 .await?;
-            if rows::delete(archive, owner, 0, expired_up_to).await? {
+            if archive.copies().delete(owner, 0, expired_up_to).await? {
                 return Ok(true);
             }
         }
         // Rows up to the placement's `deleted_up_to` are never treated as unknown, because they have their own grace time.
         let known_up_to = copy.copied_up_to.max(placement.deleted_up_to);
-        let unknown_row = sqlx::query(
-            "SELECT pos FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT 1",
-        );
-        let unknown_row = archive
-            .optional(unknown_row.bind(owner.0).bind(known_up_to))
-            .await?;
+        let has_unknown = archive.copies().has_rows_above(owner, known_up_to).await?;
         // Unknown rows are left alone in a database that is being drained, because its copy will be discarded as a whole.
-        if unknown_row.is_none() || self.is_draining(&copy.name) {
+        if !has_unknown || self.is_draining(&copy.name) {
             return Ok(false);
         }
         // The grace time of unknown rows begins with the last copying that the main database knows of, or with a later restore.
@@ -194,7 +187,7 @@ impl ArchiveMover<'_> {
         archive
             .execute(sqlx::query(sql).bind(owner.0).bind(known_up_to))
             .await?;
-        rows::delete(archive, owner, known_up_to, i64::MAX).await
+        archive.copies().delete(owner, known_up_to, i64::MAX).await
     }
 
     /// Deletes some discarded copies whose grace time has ended, and amends some that are still waiting.
@@ -219,8 +212,12 @@ impl ArchiveMover<'_> {
             };
             match get::<Option<i64>>(&row, 2)? {
                 Some(amendment) => {
-                    self.amend_discard(registration, discard.owner, amendment)
-                        .await?
+                    let amended = self
+                        .amend_discard(registration, discard.owner, amendment)
+                        .await;
+                    if !self.tolerate_damage(registration, amended)? {
+                        continue;
+                    }
                 }
                 None => self.discard(registration, &discard).await?,
             }
@@ -280,7 +277,7 @@ impl ArchiveMover<'_> {
     /// [`CHANGED`] if the discard is already done, or the owner has been assigned to this database again.
     async fn delete_copy(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         registration: &Registration,
         discard: &Discard,
     ) -> Result<bool, Error> {
@@ -305,7 +302,7 @@ impl ArchiveMover<'_> {
             .optional(unneeded)
             .await?;
         unneeded.ok_or(CHANGED)?;
-        if rows::delete(archive, owner, 0, i64::MAX).await? {
+        if archive.copies().delete(owner, 0, i64::MAX).await? {
             return Ok(true);
         }
         let delete = sqlx::query("DELETE FROM archive_copy WHERE owner = $1");

@@ -8,22 +8,21 @@ use parking_lot::Mutex;
 use sqlx::AssertSqlSafe;
 use tokio::time::Instant;
 
+use super::blocks::damage::DamageLog;
 use super::claim::Claim;
+use super::formats::{ArchiveConnection, ArchiveFormat};
 use super::{MOVER_CONNECTIONS, Registration};
 use crate::postgres::connection::Setup;
 use crate::postgres::get;
 use crate::postgres::pool::{Pool, PooledConnection};
-use crate::{Error, PostgresConfig};
+use crate::{AccountId, Error, PostgresConfig};
 
-const SCHEMA: &str = concat!(
-    include_str!("schema.sql"),
-    include_str!("../../../migrations/postgres/0034_archive_spans.sql")
-);
 const MOVER_DEADLINE: Duration = Duration::from_secs(60);
 
 pub(super) const NOT_CONFIGURED: &str = "it holds messages, but is not in storage.archives";
 pub(super) const LACKS_MESSAGES: &str = "it lacks messages that were moved to it, so it or the main database was probably restored \
      from an old backup";
+pub(super) const DAMAGED: &str = "it has a damaged block of messages";
 const EMPTY: &str = "it is empty, although messages were moved to it";
 const WRONG_DATABASE: &str = "its dsn leads to a database that belongs to another name or installation, or that was \
      added after the backup from which the main database was restored";
@@ -50,12 +49,48 @@ pub(super) fn settings(main: &PostgresConfig, url: &str) -> PostgresConfig {
     }
 }
 
-/// Fails unless the connected database has this id. Returns its *generation*, a number that differs from the main database's
-/// record of it after either one was restored.
-pub(super) async fn identify(pooled: &mut PooledConnection, id: &str) -> Result<i64, Error> {
-    let sql = "SELECT generation FROM archive_identity WHERE id = $1";
-    let row = pooled.optional(sqlx::query(sql).bind(id)).await?;
-    get(&row.ok_or_else(|| Error::Other(WRONG_DATABASE.into()))?, 0)
+/// What an archive database stores about itself.
+pub(super) struct Identity {
+    /// A number that differs from the main database's record of it after either one was restored.
+    pub generation: i64,
+    pub format: ArchiveFormat,
+}
+
+/// Fails unless the connected database has this id.
+///
+/// For blocks, it also sets the session to walk indexes and reuse plans. The planner knows only the average archive, and would
+/// sort all blocks of a large one for each page.
+pub(super) async fn identify(pooled: &mut PooledConnection, id: &str) -> Result<Identity, Error> {
+    let sql = "SELECT generation, id = $2, CASE WHEN id = $2 THEN concat(set_config('enable_sort', 'off', false),
+               set_config('enable_seqscan', 'off', false), set_config('enable_bitmapscan', 'off', false),
+               set_config('plan_cache_mode', 'force_generic_plan', false)) END FROM archive_identity WHERE id IN ($1, $2)";
+    let statement = sqlx::query(sql)
+        .bind(id)
+        .bind(ArchiveFormat::Blocks.stored_id(id));
+    let row = pooled.optional(statement).await?;
+    let row = row.ok_or_else(|| Error::Other(WRONG_DATABASE.into()))?;
+    Ok(Identity {
+        generation: get(&row, 0)?,
+        format: ArchiveFormat::from_has_blocks(get(&row, 1)?),
+    })
+}
+
+/// Creates the tables. A Citus cluster always gets rows, because `citus.sql` distributes those.
+async fn create(
+    pooled: &mut PooledConnection,
+    id: &str,
+    mut format: ArchiveFormat,
+) -> Result<(), Error> {
+    let citus = sqlx::query("SELECT 1 FROM pg_extension WHERE extname = 'citus'");
+    if pooled.optional(citus).await?.is_some() {
+        format = ArchiveFormat::Rows;
+    }
+
+    pooled.begin().await?;
+    pooled.script(AssertSqlSafe(format.schema())).await?;
+    let insert = sqlx::query("INSERT INTO archive_identity (id) VALUES ($1)");
+    let inserted = pooled.execute(insert.bind(format.stored_id(id))).await;
+    pooled.end(inserted).await.map(drop)
 }
 
 /// Begins a transaction in an archive database. It has a timeout, because a frozen member would hold the owner's locks for ever.
@@ -63,6 +98,16 @@ pub(super) async fn begin(archive: &mut PooledConnection) -> Result<(), Error> {
     archive.begin().await?;
     let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
     archive.execute(timeout).await.map(drop)
+}
+
+/// Like `begin`, and locks the owner's copy.
+pub(super) async fn begin_locked(
+    archive: &mut PooledConnection,
+    owner: AccountId,
+) -> Result<(), Error> {
+    begin(archive).await?;
+    let lock = sqlx::query("SELECT 1 FROM archive_copy WHERE owner = $1 FOR UPDATE");
+    archive.execute(lock.bind(owner.0)).await.map(drop)
 }
 
 pub(super) async fn is_read_only(archive: &mut PooledConnection) -> Result<bool, Error> {
@@ -91,10 +136,16 @@ pub(super) struct Database {
     pub claim: Mutex<Claim>,
     /// Why the last check failed.
     failure: Mutex<Option<String>>,
+    damage: DamageLog,
 }
 
 impl Database {
-    pub(super) fn new(main: &PostgresConfig, name: &str, url: &str) -> Result<Database, Error> {
+    pub(super) fn new(
+        main: &PostgresConfig,
+        main_pool: Arc<Pool>,
+        name: &str,
+        url: &str,
+    ) -> Result<Database, Error> {
         let config = settings(main, url);
         // `true`: the server must be a primary.
         let read_setup = Setup::new(&config, url, config.deadline, true)?;
@@ -111,6 +162,10 @@ impl Database {
             mover: Pool::new("mover", mover_setup, MOVER_CONNECTIONS, config.deadline),
             claim: Mutex::default(),
             failure: Mutex::default(),
+            damage: DamageLog {
+                database: name.to_owned(),
+                main: main_pool,
+            },
         })
     }
 
@@ -126,19 +181,19 @@ impl Database {
         &self,
         pooled: Result<PooledConnection, Error>,
         id: &str,
-    ) -> Result<PooledConnection, Error> {
+    ) -> Result<ArchiveConnection, Error> {
         let named = |error| unusable(&self.name, &reason(error));
         let mut pooled = pooled.map_err(named)?;
-        identify(&mut pooled, id).await.map_err(named)?;
-        Ok(pooled)
+        let format = identify(&mut pooled, id).await.map_err(named)?.format;
+        Ok(ArchiveConnection::new(pooled, format, self.damage.clone()))
     }
 
-    pub(super) async fn for_reads(&self, id: &str) -> Result<PooledConnection, Error> {
+    pub(super) async fn for_reads(&self, id: &str) -> Result<ArchiveConnection, Error> {
         self.check_not_failed()?;
         self.identified(self.reads.acquire().await, id).await
     }
 
-    pub(super) async fn for_mover(&self, id: &str) -> Result<PooledConnection, Error> {
+    pub(super) async fn for_mover(&self, id: &str) -> Result<ArchiveConnection, Error> {
         self.check_not_failed()?;
         let pooled = self
             .mover
@@ -147,19 +202,21 @@ impl Database {
         self.identified(pooled, id).await
     }
 
-    /// Checks the database's id, and returns its generation. If it is empty and `may_create` is set, creates its tables first.
-    pub(super) async fn prepare(&self, id: &str, may_create: bool) -> Result<i64, Error> {
+    /// Checks the database's id. If it is empty and `new_format` is set, creates its tables first.
+    pub(super) async fn prepare(
+        &self,
+        id: &str,
+        new_format: Option<ArchiveFormat>,
+    ) -> Result<Identity, Error> {
         let mut pooled = self.mover.acquire().await?;
-        if may_create && !has_tables(&mut pooled).await? {
-            pooled.begin().await?;
-            pooled.script(AssertSqlSafe(SCHEMA.to_owned())).await?;
-            let insert = sqlx::query("INSERT INTO archive_identity (id) VALUES ($1)").bind(id);
-            let inserted = pooled.execute(insert).await;
-            pooled.end(inserted).await?;
+        if let Some(format) = new_format
+            && !has_tables(&mut pooled).await?
+        {
+            create(&mut pooled, id, format).await?;
         }
-        let generation = identify(&mut pooled, id).await?;
+        let identity = identify(&mut pooled, id).await?;
         *self.failure.lock() = None;
-        Ok(generation)
+        Ok(identity)
     }
 
     async fn probe(&self, registration: &Registration) -> Result<(), Error> {

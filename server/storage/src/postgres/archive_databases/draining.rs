@@ -72,14 +72,15 @@ impl ArchiveMover<'_> {
             return Ok(Vec::new());
         }
         let mut source = self.databases.open(placement).await?;
-        let batch = rows::read(
-            &mut source,
-            placement.owner,
-            after.max(placement.deleted_up_to),
-            placement.moved_up_to,
-            direction,
-        )
-        .await;
+        let batch = source
+            .copies()
+            .read_batch(
+                placement.owner,
+                after.max(placement.deleted_up_to),
+                placement.moved_up_to,
+                direction,
+            )
+            .await;
         source.end(batch).await
     }
 

@@ -10,10 +10,15 @@
 use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
-use super::ArchiveDatabases;
+use super::formats::{Amendment, ArchiveConnection};
+use super::{ArchiveDatabases, database};
+use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, get};
-use crate::{AccountId, Error};
+use crate::{AccountId, ArchiveFilter, Direction, Error, Timestamp};
+
+/// The rows that one transaction blanks.
+const STEP_ROWS: i64 = 50;
 
 /// The rooms in which an erased account's messages are erased too.
 #[derive(Debug, Clone, Copy)]
@@ -82,17 +87,13 @@ impl ArchiveDatabases {
     /// erasure applies whichever host it names.
     pub(super) async fn blank_erased(
         &self,
-        archive: &mut PooledConnection,
+        archive: &mut ArchiveConnection,
         room: &SweptRoom,
     ) -> Result<(), Error> {
-        // Lists everyone who has sent a message in this copy. After the room, the arguments are the range of positions (all), the
-        // name to continue after (none) and the limit on the results (none).
-        let sql = "SELECT name FROM archive_peers($1, 0, $2, '', $2)";
-        let senders = archive
-            .all(sqlx::query(sql).bind(room.id.0).bind(i64::MAX))
-            .await?;
-        let senders = senders.iter().map(|row| get::<String>(row, 0));
-        let senders = senders.collect::<Result<Vec<String>, Error>>()?;
+        let all = Scan::range(room.id, 0, i64::MAX, Direction::Forward, i64::MAX);
+        let senders = archive.copies().peers(&all, "").await?;
+        let senders: Vec<String> = senders.into_iter().map(|(sender, _)| sender).collect();
+
         // The senders whose erasure covers this room, with the time of the erasure and a blank tombstone. `e.rooms` must be ''
         // (all rooms) or the room's host, which comes from the room or else from the record of its removal.
         let sql = "SELECT sender, max(e.at), archive_blank() FROM unnest($2::text[]) sender
@@ -101,21 +102,46 @@ impl ArchiveDatabases {
                    (SELECT host FROM archive_removal WHERE owner = $1), e.rooms)) GROUP BY sender";
         let erased = sqlx::query(sql).bind(room.id.0).bind(senders);
         for row in self.run_on_main(erased).await? {
-            // `a` blanks the sender's rows up to that time, except those that still have originals in the main database. The
-            // second update clears their word hashes in the search index.
-            let sql = "WITH a AS (UPDATE archive SET own_bytes = $4, unpacked_size = NULL, words = NULL, peer = '',
-                       peer_resource = NULL WHERE owner = $1 AND peer = $2 AND at <= $3 AND (pos <= $5 OR pos > $6) RETURNING pos)
-                       UPDATE archive_words SET hashes = NULL
-                       WHERE owner = $1 AND last_pos >= (SELECT min(pos) FROM a) AND after_pos < (SELECT max(pos) FROM a)";
-            let blank = sqlx::query(sql)
-                .bind(room.id.0)
-                .bind(get::<String>(&row, 0)?)
-                .bind(get::<i64>(&row, 1)?)
-                .bind(get::<Vec<u8>>(&row, 2)?)
-                .bind(room.originals_after)
-                .bind(room.copied_up_to);
-            archive.write(blank).await?;
+            let sent = ArchiveFilter {
+                with: Some((get(&row, 0)?, None)),
+                end: Some(Timestamp(get(&row, 1)?)),
+                ..ArchiveFilter::default()
+            };
+            room.blank(archive, &sent, get(&row, 2)?).await?;
         }
         Ok(())
+    }
+}
+
+impl SweptRoom {
+    /// Replaces the matching rows with a tombstone without a sender, except those that still have originals.
+    async fn blank(
+        &self,
+        archive: &mut ArchiveConnection,
+        filter: &ArchiveFilter,
+        tombstone: &[u8],
+    ) -> Result<(), Error> {
+        let mut scan = Scan::new(self.id, filter, Direction::Forward, STEP_ROWS);
+        loop {
+            database::begin_locked(archive, self.id).await?;
+            let keys = archive.copies().keys(&scan).await?;
+            let mut blanks = Vec::new();
+            for (pos, _) in &keys {
+                scan.low = pos.0;
+                if pos.0 <= self.originals_after || pos.0 > self.copied_up_to {
+                    blanks.push(Amendment {
+                        pos: pos.0,
+                        tombstone: Some(tombstone.to_vec()),
+                        peer: Some(String::new()),
+                    });
+                }
+            }
+
+            let blanked = archive.copies().amend(self.id, &blanks).await;
+            archive.end(blanked).await?;
+            if (keys.len() as i64) < STEP_ROWS {
+                return Ok(());
+            }
+        }
     }
 }

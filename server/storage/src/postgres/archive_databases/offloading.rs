@@ -229,7 +229,7 @@ impl ArchiveMover<'_> {
             .named(&target.name)?
             .for_mover(&target.id)
             .await?;
-        let copies = scan.keys(&mut archive).await?;
+        let copies = archive.copies().keys(&scan).await?;
         let state = CopyState::read(&mut archive, owner).await?;
         drop(archive);
         // Both databases must have the same keys, apart from the rows that retention has deleted. The archive database's own

@@ -37,7 +37,7 @@ impl ArchiveDatabases {
             return page(&mut self.main().await?, owner, filter, &PAGE, steps).await;
         }
         let mut source = self.open(placement).await?;
-        let originals = page(&mut source, owner, filter, &PAGE, steps).await;
+        let originals = page(source.copies(), owner, filter, &PAGE, steps).await;
         source.end(originals).await
     }
 
@@ -63,7 +63,7 @@ impl ArchiveDatabases {
                 ..ArchiveFilter::default()
             };
             let mut archive = database.for_reads(&copy.id).await?;
-            let copies = page(&mut archive, owner, &same_rows, &PAGE, steps).await;
+            let copies = page(archive.copies(), owner, &same_rows, &PAGE, steps).await;
             drop(archive);
             let copies = copies.inspect_err(|error| database.mover.record_failure(error))?;
             let mut copies = copies.rows.iter();

@@ -1,4 +1,4 @@
-//! Reads that span the main database and an archive database. The same statements run on both, and their results are joined. An
+//! Reads that span the main database and an archive database. The same queries run on both, and their results are joined. An
 //! owner's *recent* rows are those in the main database.
 //!
 //! The moved rows are those with positions above the placement's `deleted_up_to`, up to and including `moved_up_to`. An archive
@@ -15,9 +15,10 @@ use tokio::time::Instant;
 
 use super::placement::Placement;
 use crate::clock_steps::{self, ClockSteps};
+use crate::postgres::archive_reader::ArchiveReader;
 use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::PooledConnection;
-use crate::postgres::{Postgres, archive_query, get};
+use crate::postgres::{Postgres, archive_query};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, Direction, Error, PageRequest, Position, Timestamp,
 };
@@ -30,7 +31,7 @@ pub(in crate::postgres) trait Read: Sync {
     /// Reads the main database or, with a placement, the moved rows in an archive database.
     async fn run(
         &self,
-        pooled: &mut PooledConnection,
+        reader: &mut dyn ArchiveReader,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error>;
@@ -140,7 +141,7 @@ impl Postgres {
     ) -> Result<R::Output, Error> {
         let mut archive = self.databases.open(placement).await?;
         let moved = read
-            .run(&mut archive, placement.owner, Some(placement))
+            .run(archive.copies(), placement.owner, Some(placement))
             .await;
         archive.end(moved).await
     }
@@ -211,7 +212,7 @@ impl Read for Page<'_> {
 
     async fn run(
         &self,
-        pooled: &mut PooledConnection,
+        reader: &mut dyn ArchiveReader,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<ArchivePage, Error> {
@@ -220,7 +221,7 @@ impl Read for Page<'_> {
         if let Some(placement) = moved {
             let filter = placement.restrict(self.filter);
             return archive_query::page(
-                pooled,
+                reader,
                 owner,
                 &filter,
                 self.request,
@@ -228,8 +229,8 @@ impl Read for Page<'_> {
             )
             .await;
         }
-        let steps = archive_query::clock_steps_for(pooled, self.filter).await?;
-        archive_query::page(pooled, owner, self.filter, self.request, &steps).await
+        let steps = archive_query::clock_steps_for(reader.pooled(), self.filter).await?;
+        archive_query::page(reader, owner, self.filter, self.request, &steps).await
     }
 
     async fn run_and_test(
@@ -339,14 +340,14 @@ impl Read for Keys<'_> {
 
     async fn run(
         &self,
-        pooled: &mut PooledConnection,
+        reader: &mut dyn ArchiveReader,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
         let restricted = moved.map(|placement| placement.restrict(self.filter));
         let filter = restricted.as_ref().unwrap_or(self.filter);
         let scan = Scan::new(owner, filter, self.direction, self.limit as i64);
-        scan.keys(pooled).await
+        reader.keys(&scan).await
     }
 
     fn needs_moved(&self, recent: &Self::Output, placement: &Placement) -> bool {
@@ -375,23 +376,15 @@ impl Read for Peers<'_> {
 
     async fn run(
         &self,
-        pooled: &mut PooledConnection,
+        reader: &mut dyn ArchiveReader,
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
-        // The range of positions to search, exclusive at both ends.
-        let (low, high) = moved.map_or((0, i64::MAX), |placement| {
-            (placement.deleted_up_to, placement.moved_up_to + 1)
+        let (after, up_to) = moved.map_or((0, i64::MAX), |placement| {
+            (placement.deleted_up_to, placement.moved_up_to)
         });
-        let statement = sqlx::query("SELECT * FROM archive_peers($1, $2, $3, $4, $5)")
-            .bind(owner.0)
-            .bind(low)
-            .bind(high);
-        let rows = pooled
-            .all(statement.bind(self.after).bind(i64::from(self.limit)))
-            .await?;
-        let peer = |row| Ok((get(row, 0)?, Timestamp(get(row, 1)?)));
-        rows.iter().map(peer).collect()
+        let scan = Scan::range(owner, after, up_to, Direction::Forward, self.limit.into());
+        reader.peers(&scan, self.after).await
     }
 
     fn needs_moved(&self, _: &Self::Output, _: &Placement) -> bool {

@@ -169,7 +169,8 @@ impl ArchiveMover<'_> {
                 .named(&registration.name)?
                 .for_mover(&registration.id)
                 .await?;
-            self.databases.blank_erased(&mut archive, &room).await?;
+            let blanked = self.databases.blank_erased(&mut archive, &room).await;
+            self.tolerate_damage(registration, blanked)?;
         }
         let last = copies.last().map(|row| get::<i64>(row, 0)).transpose()?;
         self.sweeps

@@ -8,10 +8,9 @@
 
 use super::copy_state::checksum;
 use super::placement::Placement;
-use crate::postgres::archive_query::first_at_or_after;
 use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::PooledConnection;
-use crate::postgres::{Postgres, get, scalar};
+use crate::postgres::{Postgres, get};
 use crate::{AccountId, ArchiveFilter, ArchiveRetention, Direction, Error};
 
 /// Records a deletion by retention, in the caller's transaction. Deletions in the main database are recorded too, because those
@@ -92,25 +91,21 @@ impl Postgres {
         let mut end = 0;
         if let Some(not_before) = retention.not_before {
             let (earliest, _) = placement.clock_steps.around(not_before);
-            end = first_at_or_after(&mut archive, owner, earliest).await?;
+            end = archive.copies().first_at_or_after(owner, earliest).await?;
         }
         if let Some(quota) = quota {
-            let sql = "SELECT pos + 1 FROM archive WHERE owner = $1 AND pos <= $2 ORDER BY pos DESC LIMIT 1 OFFSET $3";
-            let newest = sqlx::query(sql)
-                .bind(owner.0)
-                .bind(placement.moved_up_to)
-                .bind(quota);
-            end = scalar::<i64>(archive.optional(newest).await?)?
-                .unwrap_or(0)
-                .max(end);
+            let excess = archive
+                .copies()
+                .nth_newest(owner, placement.moved_up_to, quota)
+                .await?;
+            end = end.max(excess.map_or(0, |pos| pos + 1));
         }
         let moved = placement.restrict(&ArchiveFilter::default());
         let mut scan = Scan::new(owner, &moved, Direction::Forward, limit.into());
         scan.high = scan.high.min(end);
-        let expired = scan.keys(&mut archive).await?;
-        let oldest = Scan::new(owner, &moved, Direction::Forward, 1)
-            .keys(&mut archive)
-            .await;
+        let expired = archive.copies().keys(&scan).await?;
+        let oldest = Scan::new(owner, &moved, Direction::Forward, 1);
+        let oldest = archive.copies().keys(&oldest).await;
         let oldest = archive.end(oldest).await?.pop().map_or(0, |(_, at)| at.0);
         let Some(&(last, _)) = expired.last() else {
             let sql = "UPDATE archive_placement SET oldest_moved_at = $2 WHERE owner = $1 AND oldest_moved_at <> $2";

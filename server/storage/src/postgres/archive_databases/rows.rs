@@ -11,6 +11,10 @@
 //! If a block's hashes are null, a search reads the rows themselves. A block whose rows change therefore only needs its hashes
 //! cleared.
 
+use async_trait::async_trait;
+
+use super::copy_state::MODULUS;
+use super::formats::{Amendment, ArchiveConnection, Copies};
 use super::placement::{Assignment, Placement};
 use super::{ArchiveDatabases, database};
 use crate::packing::pack;
@@ -18,14 +22,14 @@ use crate::postgres::archive_query::STANZA;
 use crate::postgres::archive_scan::{Scan, order};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::word_index::{self, BLOCK_BYTES_MAX};
-use crate::postgres::{get, tables};
+use crate::postgres::{get, scalar, tables};
 use crate::tables::{Cell, TABLES, Table};
 use crate::words::MARKED;
-use crate::{AccountId, ArchiveFilter, Direction, Error};
+use crate::{AccountId, Direction, Error};
 
 /// A batch fits into one block of the search index.
 pub(super) const BATCH_ROWS: i64 = 500;
-const BATCH_BYTES: i64 = 2 << 20;
+pub(super) const BATCH_BYTES: i64 = 2 << 20;
 
 /// The cells of a row of `archive`, in the order of [`TABLES`].
 pub(super) type Row = Vec<Cell>;
@@ -61,9 +65,7 @@ pub(super) async fn read(
     up_to: i64,
     direction: Direction,
 ) -> Result<Vec<Row>, Error> {
-    let all = ArchiveFilter::default();
-    let mut scan = Scan::new(owner, &all, direction, BATCH_ROWS);
-    (scan.low, scan.high) = (after, up_to + 1);
+    let scan = Scan::range(owner, after, up_to, direction, BATCH_ROWS);
     // `scan` provides the rows as `scanned`. `s` adds each row's stanza and words, and `w` adds running totals of their sizes.
     // `OFFSET 0` keeps the planner from merging `s` into `w`, and repeating its lookups for each use. The outer query cuts the
     // batch at the size limits, but always keeps one row.
@@ -172,7 +174,7 @@ pub(super) enum Appended {
 /// it is either refused, or committed before the deletion is applied.
 pub(super) async fn append(
     databases: &ArchiveDatabases,
-    archive: &mut PooledConnection,
+    archive: &mut ArchiveConnection,
     placement: &Placement,
     target: &Assignment,
     rows: &[Row],
@@ -200,21 +202,21 @@ pub(super) async fn append(
     // The batch covers the positions above `after` and up to `last`.
     let after = target.copied_up_to.max(placement.deleted_up_to);
     let positions: Vec<i64> = rows.iter().map(|row| key(row).1).collect();
-    // Whether all rows that the copy already has in this range belong to the batch. Null if it has none.
-    let sql =
-        "SELECT bool_and(pos = ANY ($4)) FROM archive WHERE owner = $1 AND pos > $2 AND pos <= $3";
-    let present = sqlx::query(sql).bind(owner.0).bind(after).bind(last);
-    let are_all_in_batch: Option<bool> = get(&archive.one(present.bind(positions)).await?, 0)?;
-    if are_all_in_batch == Some(false) {
+    let scan = Scan::range(owner, after, last, Direction::Forward, BATCH_ROWS + 1);
+    let present = archive.copies().keys(&scan).await?;
+    if present
+        .iter()
+        .any(|(pos, _)| positions.binary_search(&pos.0).is_err())
+    {
         return archive.end(Ok(Appended::Blocked)).await;
     }
     // An earlier attempt has covered a part of this range, if the copy has rows in it or its record reaches into it. Those rows
     // and their index blocks are deleted, so that `insert` stores and indexes the whole batch again.
-    if after < last && (are_all_in_batch.is_some() || after < copied_up_to) {
-        delete(archive, owner, after, last).await?;
+    if after < last && (!present.is_empty() || after < copied_up_to) {
+        archive.copies().delete(owner, after, last).await?;
         copied_up_to = after;
     }
-    insert(archive, owner, rows, copied_up_to).await?;
+    archive.copies().insert(owner, rows, copied_up_to).await?;
     // The copy now has the rows above `after`, so its record must no longer say that it may have deleted them.
     let sql = "UPDATE archive_copy SET copied_up_to = greatest(copied_up_to, $3), deleted_up_to = least(deleted_up_to, $2)
                WHERE owner = $1";
@@ -226,7 +228,7 @@ pub(super) async fn append(
 
 /// Deletes a batch of an archive database's rows above `after` and up to `up_to`, in the caller's transaction, and cuts them out
 /// of the search index. Returns whether there may be more.
-pub(super) async fn delete(
+async fn delete(
     archive: &mut PooledConnection,
     owner: AccountId,
     after: i64,
@@ -253,4 +255,84 @@ pub(super) async fn delete(
         archive.execute(cut).await?;
     }
     Ok(more)
+}
+
+#[async_trait]
+impl Copies for PooledConnection {
+    async fn read_batch(
+        &mut self,
+        owner: AccountId,
+        after: i64,
+        up_to: i64,
+        direction: Direction,
+    ) -> Result<Vec<Row>, Error> {
+        read(self, owner, after, up_to, direction).await
+    }
+
+    async fn has_rows_above(&mut self, owner: AccountId, pos: i64) -> Result<bool, Error> {
+        let sql = "SELECT pos FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT 1";
+        let next = sqlx::query(sql).bind(owner.0).bind(pos);
+        Ok(self.optional(next).await?.is_some())
+    }
+
+    async fn nth_newest(
+        &mut self,
+        owner: AccountId,
+        up_to: i64,
+        skipped: i64,
+    ) -> Result<Option<i64>, Error> {
+        let sql = "SELECT pos FROM archive WHERE owner = $1 AND pos <= $2 ORDER BY pos DESC LIMIT 1 OFFSET $3";
+        let statement = sqlx::query(sql).bind(owner.0).bind(up_to).bind(skipped);
+        scalar(self.optional(statement).await?)
+    }
+
+    async fn checksum(&mut self, owner: AccountId, after: i64, up_to: i64) -> Result<i64, Error> {
+        let sql = "SELECT coalesce(sum(pos % $4 + 1), 0)::bigint FROM archive WHERE owner = $1 AND pos > $2 AND pos <= $3";
+        let statement = sqlx::query(sql).bind(owner.0).bind(after).bind(up_to);
+        get(&self.one(statement.bind(MODULUS)).await?, 0)
+    }
+
+    async fn row_total(&mut self) -> Result<i64, Error> {
+        let count = sqlx::query("SELECT count(*) FROM archive");
+        get(&self.one(count).await?, 0)
+    }
+
+    async fn insert(
+        &mut self,
+        owner: AccountId,
+        rows: &[Row],
+        copied_up_to: i64,
+    ) -> Result<(), Error> {
+        insert(self, owner, rows, copied_up_to).await
+    }
+
+    async fn amend(&mut self, owner: AccountId, amendments: &[Amendment]) -> Result<(), Error> {
+        for Amendment {
+            pos,
+            tombstone,
+            peer,
+        } in amendments
+        {
+            if let Some(bytes) = tombstone {
+                // Store the tombstone as the row's stanza. The search index, `archive_words`, has the hashes of the words for
+                // each block of rows above `after_pos` and up to `last_pos`. `w` clears them for this row's block, because they
+                // include the retracted words. Searches then read the rows of that block themselves.
+                let sql = "WITH w AS (UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2
+                           AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = $1 AND after_pos < $2))
+                           UPDATE archive SET own_bytes = $3, unpacked_size = NULL, words = NULL WHERE owner = $1 AND pos = $2";
+                self.execute(sqlx::query(sql).bind(owner.0).bind(pos).bind(bytes))
+                    .await?;
+            }
+            if let Some(peer) = peer {
+                let sql = "UPDATE archive SET peer = $3, peer_resource = NULL WHERE owner = $1 AND pos = $2";
+                self.execute(sqlx::query(sql).bind(owner.0).bind(pos).bind(peer))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete(&mut self, owner: AccountId, after: i64, up_to: i64) -> Result<bool, Error> {
+        delete(self, owner, after, up_to).await
+    }
 }

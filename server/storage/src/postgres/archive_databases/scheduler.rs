@@ -21,9 +21,10 @@ use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
 use super::copy_updates::Grace;
+use super::database::{DAMAGED, unusable};
 use super::placement::{CHANGED, Placement};
 use super::reconciliation::Sweep;
-use super::{ArchiveDatabases, Registration};
+use super::{ArchiveDatabases, ArchiveFormat, Registration};
 use crate::postgres::pool::Statement;
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, Error, Timestamp};
@@ -51,6 +52,8 @@ pub struct ArchiveMover<'a> {
     pub(super) registrations: Vec<Registration>,
     /// The databases that must not receive new rows, because some member cannot read them.
     pub withheld: Vec<String>,
+    /// The best format that all members can read, which new databases get. While it is unknown, unused databases are left alone.
+    pub format: Option<ArchiveFormat>,
     /// The databases that this server may change now.
     pub(super) writable: Vec<String>,
     /// The databases that can receive rows now.
@@ -79,6 +82,7 @@ impl<'a> ArchiveMover<'a> {
             databases,
             registrations: Vec::new(),
             withheld: Vec::new(),
+            format: Some(ArchiveFormat::Blocks),
             writable: Vec::new(),
             targets: Vec::new(),
             owner_counts: HashMap::new(),
@@ -113,14 +117,13 @@ impl<'a> ArchiveMover<'a> {
                 .retain(|registration| databases.named(&registration.name).is_ok());
             let (mut usable, mut targets) = (Vec::new(), Vec::new());
             for mut registration in self.registrations.clone() {
+                if self.format.is_none() && !registration.is_used {
+                    continue;
+                }
                 let prepared = self.prepare(&mut registration).await;
                 if self.note_outcome(prepared) {
                     let is_fit = databases.named(&registration.name)?.unfitness().await == Ok(None);
-                    if is_fit
-                        && !self.withheld.contains(&registration.name)
-                        && !registration.is_draining
-                        && !registration.has_missing
-                    {
+                    if is_fit && self.may_fill(&registration) {
                         targets.push(registration.name.clone());
                     }
                     usable.push(registration);
@@ -172,6 +175,27 @@ impl<'a> ArchiveMover<'a> {
         })
     }
 
+    fn may_fill(&self, registration: &Registration) -> bool {
+        let is_readable = registration.format == ArchiveFormat::Rows
+            || self.format == Some(ArchiveFormat::Blocks);
+        is_readable
+            && !self.withheld.contains(&registration.name)
+            && !registration.is_draining
+            && !registration.needs_repair()
+    }
+
+    /// Like `note_outcome` for a damaged block, which must not hold up the work on other owners. Other errors are returned.
+    pub(super) fn tolerate_damage(
+        &mut self,
+        registration: &Registration,
+        result: Result<(), Error>,
+    ) -> Result<bool, Error> {
+        match result {
+            Err(error) if error != unusable(&registration.name, DAMAGED) => Err(error),
+            result => Ok(self.note_outcome(result)),
+        }
+    }
+
     /// Records a failure in the step's result, unless it is only a concurrent change. Returns whether `result` is a success.
     pub(super) fn note_outcome(&mut self, result: Result<(), Error>) -> bool {
         let Err(error) = result else { return true };
@@ -186,13 +210,24 @@ impl<'a> ArchiveMover<'a> {
     async fn prepare(&mut self, registration: &mut Registration) -> Result<(), Error> {
         let database = self.databases.named(&registration.name)?;
         database.check_not_failed()?;
-        let generation = database
-            .prepare(&registration.id, !registration.is_used)
-            .await?;
+        let new_format = if registration.is_used {
+            None
+        } else {
+            self.format
+        };
+        let identity = database.prepare(&registration.id, new_format).await?;
+        if registration.format != identity.format {
+            registration.format = identity.format;
+            let sql = "UPDATE archive_database SET has_blocks = $2 WHERE name = $1";
+            let record = sqlx::query(sql).bind(&registration.name);
+            self.update_main(record.bind(identity.format == ArchiveFormat::Blocks))
+                .await?;
+        }
+
         let mut archive = database.mover.acquire().await?;
         self.databases.claim(&database, &mut archive).await?;
         drop(archive);
-        self.reconcile(registration, generation).await
+        self.reconcile(registration, identity.generation).await
     }
 
     pub(super) async fn update_main(&self, statement: Statement<'_>) -> Result<(), Error> {
@@ -317,9 +352,9 @@ impl<'a> ArchiveMover<'a> {
             let due = "due_at = coalesce((SELECT 0 FROM archive_database WHERE name = database AND is_draining), $3)";
             self.update_main(placement.update(due).bind(self.deletion_due))
                 .await
-        } else if registration.has_missing {
-            // The database lacks rows of another owner. The originals stay, because the operator may still replace it with a
-            // better backup.
+        } else if registration.needs_repair() {
+            // The database lacks rows of another owner, or is damaged. The originals stay, because the operator may still
+            // replace it with a better backup.
             self.postpone(placement).await
         } else {
             // Copy the next reserved rows, or delete their originals if all are copied.

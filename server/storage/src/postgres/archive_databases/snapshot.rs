@@ -11,7 +11,9 @@
 
 use std::collections::HashMap;
 
+use super::blocks::damage::DamageLog;
 use super::database::{NOT_CONFIGURED, identify, settings, unusable};
+use super::formats::ArchiveConnection;
 use super::placement::Placement;
 use super::rows::{self, Row, key};
 use crate::postgres::pool::PooledConnection;
@@ -21,14 +23,18 @@ use crate::{Direction, Error, PostgresConfig};
 
 /// An open snapshot of each archive database that has moved rows, by its name.
 #[derive(Default)]
-pub(crate) struct MovedRows(HashMap<String, PooledConnection>);
+pub(crate) struct MovedRows(HashMap<String, ArchiveConnection>);
 
 /// Connects to an archive database and begins a snapshot. Fails unless the database has this `id`, which detects a wrong URL.
-async fn begin(config: PostgresConfig, id: &str) -> Result<PooledConnection, Error> {
+async fn begin(
+    config: PostgresConfig,
+    id: &str,
+    damage: DamageLog,
+) -> Result<ArchiveConnection, Error> {
     let mut archive = Postgres::console(&config).await?;
     archive.begin_snapshot().await?;
-    identify(&mut archive, id).await?;
-    Ok(archive)
+    let format = identify(&mut archive, id).await?.format;
+    Ok(ArchiveConnection::new(archive, format, damage))
 }
 
 impl MovedRows {
@@ -54,7 +60,12 @@ impl MovedRows {
             let Some((_, url)) = config.archives.iter().find(|archive| archive.0 == name) else {
                 return Err(unusable(&name, NOT_CONFIGURED));
             };
-            let archive = begin(settings(config, url), &id).await;
+            // `main` is in a read-only transaction.
+            let damage = DamageLog {
+                database: name.clone(),
+                main: Postgres::console_pool(config)?,
+            };
+            let archive = begin(settings(config, url), &id, damage).await;
             let archive = archive.map_err(|error| unusable(&name, &error.to_string()))?;
             moved.0.insert(name, archive);
         }
@@ -65,10 +76,7 @@ impl MovedRows {
     pub(crate) async fn row_total(&mut self) -> Result<u64, Error> {
         let mut total = 0;
         for archive in self.0.values_mut() {
-            let row = archive
-                .one(sqlx::query("SELECT count(*) FROM archive"))
-                .await?;
-            total += get::<i64>(&row, 0)?.unsigned_abs();
+            total += archive.copies().row_total().await?.unsigned_abs();
         }
         Ok(total)
     }
@@ -153,14 +161,15 @@ impl MovedRows {
                 .map(|row| tables::cells(row, table, table.columns.len()))
                 .collect();
         }
-        let mut moved = rows::read(
-            archive,
-            owner,
-            after.max(placement.deleted_up_to),
-            placement.moved_up_to,
-            Direction::Forward,
-        )
-        .await?;
+        let mut moved = archive
+            .copies()
+            .read_batch(
+                owner,
+                after.max(placement.deleted_up_to),
+                placement.moved_up_to,
+                Direction::Forward,
+            )
+            .await?;
         if applied != placement.amended {
             let positions: Vec<i64> = moved.iter().map(|row| key(row).1).collect();
             let sql = "SELECT pos, bytes, peer FROM archive_amendment WHERE owner = $1 AND pos = ANY ($2)";

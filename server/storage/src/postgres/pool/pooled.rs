@@ -57,6 +57,11 @@ impl PooledConnection {
         &mut self.backend().connection
     }
 
+    /// Counts a wrong answer as a failure of the pool's database.
+    pub(crate) fn record_failure(&self, failure: &Error) {
+        self.pool.record_failure(failure);
+    }
+
     /// Runs a statement until the deadline or a failover. With `commits`, a missing response means that the outcome is unknown.
     pub(crate) async fn run_with_deadline<T>(
         &mut self,

@@ -12,7 +12,7 @@ use super::twins::{Twins, days_ago, page};
 use super::{GRACE, UNMOVED_ROWS, problem};
 
 /// Runs the mover without a grace time until it has only work left that fails.
-async fn try_to_move(twins: &Twins) {
+pub async fn try_to_move(twins: &Twins) {
     let due = "UPDATE archive_placement SET due_at = 0";
     twins.server.sql("main", due).unwrap();
     let mut mover = ArchiveMover::new(twins.databases());
@@ -36,7 +36,7 @@ async fn unfit_databases_and_failing_work_are_reported() {
         assert_eq!(twins.count("main", "archive_placement"), 0);
     }
 
-    twins.configure(&[("a", "a")]);
+    twins.create_with_rows("a").await;
     let mut mover = ArchiveMover::new(twins.databases());
     mover.withheld = vec!["a".to_owned()];
     mover.step(days_ago(10), GRACE).await.unwrap();
@@ -83,6 +83,7 @@ async fn a_drain_keeps_what_cannot_be_read_back_and_a_read_reveals_a_loss() {
     let twins = Twins::start().await;
     twins.configure(&[("a", "a")]);
     twins.move_old_rows().await;
+    twins.create_with_rows("b").await;
     twins.configure(&[("a", "a"), ("b", "b")]);
     twins.move_old_rows().await;
     let break_reads = "ALTER FUNCTION archive_scan RENAME TO missing";

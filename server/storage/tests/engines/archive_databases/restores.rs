@@ -6,6 +6,7 @@
 //!
 //! `World` has the main database, the archive databases 1 ("a") and 2 ("b"), and an initial dump of each under the same index.
 //! Its archives belong to `ROOM` and the accounts 1 and 2. Each starts with four messages that have already been moved.
+//! "a" has blocks, and "b" has rows.
 //!
 //! `run_mover` takes the mover's grace time and a limit of steps. `GRACE` never passes during a test, whereas zero stands for
 //! enough time passing. When the mover runs out of work, `run_mover` checks that any loss is reported, and that erasures and
@@ -43,16 +44,16 @@ use crate::waiting::TIMEOUT;
 /// Each round has a dump, changes and moves, and a restore.
 const ROUNDS: usize = 3;
 
-fn env_number(name: &str) -> Option<u64> {
+pub fn env_number(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok()?;
     Some(value.parse().expect("a number"))
 }
 
 /// SplitMix64.
-struct Random(u64);
+pub struct Random(pub u64);
 
 impl Random {
-    fn below(&mut self, limit: usize) -> usize {
+    pub fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::{
-    AccountId, ArchiveDatabases, ArchiveFilter, ArchiveMover, ArchiveRetention, Commit, Config,
-    Direction, PageRequest, Position, PostgresConfig, SqliteConfig, Storage, Synchronous,
-    Timestamp,
+    AccountId, ArchiveDatabases, ArchiveFilter, ArchiveFormat, ArchiveMover, ArchiveRetention,
+    Commit, Config, Direction, PageRequest, Position, PostgresConfig, SqliteConfig, Storage,
+    Synchronous, Timestamp,
 };
 
 use crate::conformance::{
@@ -35,6 +35,14 @@ pub fn page(direction: Direction, limit: u32) -> PageRequest {
         bytes_max: u64::MAX,
         count_max: 0,
     }
+}
+
+/// Creates the tables of the configured databases as during a rolling upgrade.
+pub async fn create_row_tables(databases: &ArchiveDatabases) {
+    let mut mover = ArchiveMover::new(databases);
+    mover.format = Some(ArchiveFormat::Rows);
+    let step = mover.step(Timestamp(0), Duration::ZERO).await.unwrap();
+    assert_eq!(step.failure, None);
 }
 
 /// One of the two storages, with the ids of its three accounts.
@@ -202,6 +210,20 @@ impl Twins {
             archives.push((name.to_string(), self.server.url(database)));
         }
         self.databases().configure(&archives).unwrap();
+    }
+
+    /// Configures only this database, and gives it the row format.
+    pub async fn create_with_rows(&self, name: &str) {
+        self.configure(&[(name, name)]);
+        create_row_tables(self.databases()).await;
+    }
+
+    /// The number of archive rows in a database of either format.
+    pub fn rows_in(&self, database: &str) -> i64 {
+        match self.count(database, "pg_tables WHERE tablename = 'archive_block'") {
+            0 => self.count(database, "archive"),
+            _ => self.count(database, "archive_block, generate_series(1, row_count)"),
+        }
     }
 
     /// Counts rows in a database. `rows` is the SQL that follows `FROM`.

@@ -3,21 +3,11 @@
 use std::time::Duration;
 
 use eider_storage::{ArchiveFilter, ArchivedRow, Direction, Error};
-use sqlx::{Connection as _, PgConnection, Row as _};
 
+use super::super::stored::{StoredRow, stored_rows};
 use super::super::twins::page;
 use super::world::{Archive, NAMES, World};
 use crate::conformance::message;
-
-/// A row in an archive database.
-#[derive(Debug, PartialEq)]
-pub struct StoredRow {
-    database: &'static str,
-    pub owner: i64,
-    pos: i64,
-    pub peer: String,
-    has_text: bool,
-}
 
 impl World {
     /// Pages backwards through an archive. Returns its rows, newest first, and whether it has reached the oldest.
@@ -103,21 +93,7 @@ impl World {
     pub async fn stored_rows(&self) -> Vec<StoredRow> {
         let mut all = Vec::new();
         for database in [NAMES[1], NAMES[2]] {
-            let mut connection = PgConnection::connect(&self.server.url(database))
-                .await
-                .unwrap();
-            let select = sqlx::query(
-                "SELECT owner, pos, peer, words IS NOT NULL FROM archive ORDER BY 1, 2",
-            );
-            for row in select.fetch_all(&mut connection).await.unwrap() {
-                all.push(StoredRow {
-                    database,
-                    owner: row.get(0),
-                    pos: row.get(1),
-                    peer: row.get(2),
-                    has_text: row.get(3),
-                });
-            }
+            all.extend(stored_rows(&self.server, database).await);
         }
         all
     }

@@ -20,7 +20,7 @@ use eider_storage::{
     Direction, ErasedRooms, Error, Position, PostgresConfig, Storage, Timestamp,
 };
 
-use super::super::twins::{days_ago, page};
+use super::super::twins::{create_row_tables, days_ago, page};
 use crate::conformance::{ARCHIVED, NOW, account, message, rooms, row, store_tombstone};
 use crate::server::Postgres;
 use crate::server::recovery::{Recoverable, RestorePoint};
@@ -140,6 +140,11 @@ impl World {
             counter: 0,
             event_log: Vec::new(),
         };
+        let both = archives(&world.server);
+        world.databases().configure(&both[1..]).unwrap();
+        create_row_tables(world.databases()).await;
+        world.databases().configure(&both).unwrap();
+
         world.storage.prepare_ahead(days_ago(100)).await.unwrap();
         for is_room in [true, false, false] {
             world.create(is_room).await;

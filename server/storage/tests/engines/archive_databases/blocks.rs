@@ -1,0 +1,175 @@
+//! What only the block format has: its choice, damage, and rewrites of the only copy.
+
+use std::time::Duration;
+
+use eider_storage::{ArchiveFilter, ArchiveFormat, ArchiveMover, Direction, Error, Position};
+
+use super::health::try_to_move;
+use super::restores::Random;
+use super::stored::stored_rows;
+use super::twins::{Side, Twins, days_ago, page};
+use super::{GRACE, UNMOVED_ROWS, problem, remove_first_owner};
+use crate::conformance::{ARCHIVED, commit_of, row};
+
+/// What version 0.3.0 runs when it starts.
+const OLDER_START: &str =
+    "SET eider.reads_compact = 'on'; SET eider.reads_archive_databases = 'on';
+    INSERT INTO meta VALUES ('stanza_id_key', '') ON CONFLICT DO NOTHING";
+
+/// Flips a bit in the first owner's block with this position, which a second call undoes. Returns the block's positions.
+fn flip_bit(twins: &Twins, database: &str, pos: i64) -> Vec<i64> {
+    let sql = format!(
+        "WITH b AS (UPDATE archive_block SET data = set_bit(data, 500, 1 - get_bit(data, 500))
+         WHERE owner = {} AND after_pos < {pos} AND last_pos >= {pos} RETURNING *)
+         SELECT generate_series(after_pos + 1, last_pos) FROM b",
+        twins.postgres.owners[0]
+    );
+    let positions = twins.server.sql(database, &sql).unwrap();
+    positions.lines().map(|pos| pos.parse().unwrap()).collect()
+}
+
+async fn positions_after(twins: &Twins, after: i64) -> Result<Vec<i64>, Error> {
+    let Side { storage, owners } = &twins.postgres;
+    let filter = ArchiveFilter {
+        after: Some(Position(after)),
+        ..ArchiveFilter::default()
+    };
+    let found = storage
+        .archive_query(owners[0], &filter, &page(Direction::Forward, 1_000))
+        .await?;
+    Ok(found.rows.iter().map(|row| row.pos.0).collect())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn blocks_wait_for_all_members_and_keep_older_versions_out() {
+    let twins = Twins::start().await;
+    twins.configure(&[("a", "a")]);
+    let mut mover = ArchiveMover::new(twins.databases());
+    mover.format = None;
+    assert_eq!(mover.step(days_ago(10), GRACE).await.unwrap().failure, None);
+    assert_eq!(twins.count("a", "pg_tables WHERE schemaname = 'public'"), 0);
+
+    // An older member comes back while the database is still unused.
+    twins.run_mover(1_000, GRACE, 1).await;
+    twins.server.sql("main", OLDER_START).unwrap();
+    mover.format = Some(ArchiveFormat::Rows);
+    mover.step(days_ago(10), GRACE).await.unwrap();
+    assert_eq!(twins.count("main", "archive_placement"), 0);
+
+    twins.run_mover(170, Duration::ZERO, 100).await;
+    let refusal = twins.server.sql("main", OLDER_START).unwrap_err();
+    assert!(
+        refusal
+            .to_string()
+            .contains("compressed archive databases (a)"),
+        "{refusal}"
+    );
+
+    // Eider recognises Citus by this name.
+    twins.configure(&[("a", "a"), ("b", "b")]);
+    twins
+        .server
+        .sql("b", "UPDATE pg_extension SET extname = 'citus'")
+        .unwrap();
+    twins.databases().set_draining("a", true).await.unwrap();
+    twins.run_mover(170, Duration::ZERO, 100).await;
+    assert_eq!(twins.count("b", "archive"), 110);
+    twins.server.sql("main", OLDER_START).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_block_is_reported_and_is_the_only_loss() {
+    let twins = Twins::start().await;
+    twins.configure(&[("a", "a")]);
+
+    // Nothing is lost while the originals exist.
+    twins.run_mover(10, GRACE, 100).await;
+    flip_bit(&twins, "a", 300);
+    try_to_move(&twins).await;
+    assert!(problem(&twins).await.contains("damaged block"));
+    assert_eq!(twins.databases().accept_loss("a").await, Ok(Some(0)));
+    twins.move_old_rows().await;
+    assert_eq!(twins.count("main", "archive"), UNMOVED_ROWS);
+
+    // A backup finds the damage, and a repair ends the report.
+    flip_bit(&twins, "a", 300);
+    let file = twins.directory.join("backup");
+    let backup = async || twins.postgres.storage.backup(&file, &|_, _| {}).await;
+    assert!(backup().await.is_err());
+    assert!(problem(&twins).await.contains("damaged block"));
+    flip_bit(&twins, "a", 300);
+    assert_eq!(problem(&twins).await, "");
+
+    let lost = flip_bit(&twins, "a", 300);
+    assert!(matches!(
+        positions_after(&twins, 0).await,
+        Err(Error::Unavailable(_))
+    ));
+    assert!(positions_after(&twins, lost[lost.len() - 1]).await.is_ok());
+    twins.retract(0, 300).await;
+    assert_eq!(twins.databases().accept_loss("a").await, Ok(Some(1)));
+    twins.move_old_rows().await;
+    let remaining: Vec<i64> = (1..=700).filter(|pos| !lost.contains(pos)).collect();
+    assert_eq!(positions_after(&twins, 0).await, Ok(remaining));
+    assert_eq!(problem(&twins).await, "");
+    backup().await.unwrap();
+
+    // A drain keeps the old copy if the new one was damaged during the grace time.
+    twins.configure(&[("a", "a"), ("b", "b")]);
+    twins.databases().set_draining("a", true).await.unwrap();
+    twins.run_mover(10, GRACE, 100).await;
+    flip_bit(&twins, "b", 100);
+    try_to_move(&twins).await;
+    assert!(positions_after(&twins, 0).await.is_ok());
+    assert_eq!(
+        twins.count("main", "archive_damage WHERE database = 'b'"),
+        1
+    );
+
+    remove_first_owner(&twins).await;
+    twins.move_old_rows().await;
+    assert_eq!(stored_rows(&twins.server, "b").await.len(), 30 + 9);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rewrite_that_reads_back_wrong_keeps_the_old_block() {
+    let twins = Twins::start().await;
+    twins.configure(&[("a", "a")]);
+    twins.run_mover(170, Duration::ZERO, 100).await;
+    let before = stored_rows(&twins.server, "a").await;
+
+    let faulty = "CREATE FUNCTION cut() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN new.data := substr(new.data, 1, 40);
+                  RETURN new; END $$; CREATE TRIGGER cut BEFORE INSERT ON archive_block FOR EACH ROW EXECUTE FUNCTION cut()";
+    twins.server.sql("a", faulty).unwrap();
+    // One owner's block is amended, one is shortened, and one is extended.
+    twins.retract(0, 50).await;
+    twins.expire(1, None, Some(33)).await;
+    try_to_move(&twins).await;
+    assert_eq!(stored_rows(&twins.server, "a").await, before);
+    assert!(problem(&twins).await.contains("differs from its original"));
+
+    twins.server.sql("a", "DROP FUNCTION cut CASCADE").unwrap();
+    twins.move_old_rows().await;
+    let quiet = format!("archive_block WHERE owner = {}", twins.postgres.owners[2]);
+    assert_eq!(twins.count("a", &quiet), 1, "two small moves share a block");
+
+    // These blocks are too large for one statement.
+    let mut random = Random(1);
+    let noise = (0..600_000).map(|_| 32 + random.below(224) as u8);
+    let mut commit = commit_of("large", Vec::new());
+    commit.messages[0].bytes = noise.collect();
+    let mut pages = Vec::new();
+    for Side { storage, owners } in [&twins.postgres, &twins.sqlite] {
+        commit.rows = vec![row(owners[1], 0, "large@example.org", ARCHIVED, days_ago(-1)); 4];
+        storage.archive_commit(commit.clone()).await.unwrap();
+        twins.run_mover(-2, Duration::ZERO, 100).await;
+        let all = ArchiveFilter::default();
+        pages.push(
+            storage
+                .archive_query(owners[1], &all, &page(Direction::Backward, 999))
+                .await
+                .unwrap(),
+        );
+    }
+    assert!(pages[0] == pages[1]);
+}
