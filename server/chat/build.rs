@@ -33,10 +33,7 @@ fn main() -> io::Result<()> {
     let licences = "client/vendor/LICENSES";
     files.insert(licences.to_owned(), fs::read(web.join(licences))?);
 
-    match link_page() {
-        Ok(page) => files.extend(page),
-        Err(error) => println!("cargo::warning=Converse replaces web/chat in this build: {error}"),
-    }
+    files.extend(link_page().map_err(io::Error::other)?);
     write_table(&files)
 }
 
