@@ -86,7 +86,8 @@ async fn a_drain_keeps_what_cannot_be_read_back_and_a_read_reveals_a_loss() {
     twins.create_with_rows("b").await;
     twins.configure(&[("a", "a"), ("b", "b")]);
     twins.move_old_rows().await;
-    let break_reads = "ALTER FUNCTION archive_scan RENAME TO missing";
+    // Pages need this function, but copying does not.
+    let break_reads = "ALTER FUNCTION message_bytes RENAME TO missing";
     twins.server.sql("b", break_reads).unwrap();
     twins.databases().set_draining("a", true).await.unwrap();
     try_to_move(&twins).await;
