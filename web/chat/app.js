@@ -22,6 +22,7 @@ export function App() {
     if (crash) {
         return html`
             <main class="login">
+                <h1 class="unseen">${texts.title}</h1>
                 <${Placeholder} icon="CircleAlert" text=${texts.failed}>
                     <button class="button primary" onClick=${() => location.reload()}>${texts.retry}</button>
                 <//>

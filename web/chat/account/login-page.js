@@ -4,6 +4,7 @@ import { register } from '../../client/index.js';
 import { useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { serverSettings, SOCKET_URL } from '../state/settings.js';
+import { codeOf, ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { IconButton } from '../ui/basics.js';
 import { Field, Form, NameField } from '../ui/form.js';
@@ -32,6 +33,20 @@ const REGISTRATION_ERRORS = {
     'not-acceptable': 'weakPassword',
 };
 
+/** A wrong CAPTCHA has the same error code as a weak password. @param {string} address @param {string} password */
+async function createAccount(address, password) {
+    let hadCaptcha = false;
+    const ask = (/** @type {Blob} */ picture) => {
+        hadCaptcha = true;
+        return solveCaptcha(picture);
+    };
+    try {
+        await register({ url: SOCKET_URL, address, password, solveCaptcha: ask });
+    } catch (error) {
+        throw hadCaptcha && codeOf(error) === 'not-acceptable' ? new ExplainedError(texts.captchaRefused) : error;
+    }
+}
+
 export function LoginPage() {
     const [isNew, setNew] = useState(false);
     const ended = useLive(endedLogin);
@@ -40,7 +55,7 @@ export function LoginPage() {
     /** @param {Record<string, string>} values */
     async function submit({ name, username, password }) {
         const address = username.includes('@') ? username.trim() : `${username.trim()}@${domain}`;
-        if (isNew) await register({ url: SOCKET_URL, address, password, solveCaptcha });
+        if (isNew) await createAccount(address, password);
         await logIn(address, password);
         if (name?.trim()) await attempt(client().people.setProfile({ name: name.trim() }));
     }

@@ -48,6 +48,7 @@ export const ENGLISH = {
     haveAccount: 'I already have an account',
     captcha: 'Security check',
     captchaAnswer: 'Characters in the picture',
+    captchaRefused: 'The characters were wrong, or the password is too weak. Please try again.',
     wrongLogin: 'The username or the password is wrong.',
     accountDisabled: 'This account is disabled. Please ask your administrator.',
     loginLater: 'You cannot log in right now. Please try again in a few minutes.',
