@@ -330,6 +330,29 @@ describe("the API", { concurrency: 3 }, () => {
     }
   });
 
+  test("a returning device requests its list before any discovery ends, and corrects stored services", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const stored = () => [...anna.stored.values()].map((value) => Buffer.from(value ?? "")).join();
+    await anna.chat.close();
+    assert.match(stored(), /conference\.localhost/);
+    class NoDiscovery extends WebSocket {
+      emit(event, frame, ...rest) {
+        if (!/disco#items/.test(frame)) super.emit(event, frame, ...rest);
+      }
+    }
+    anna.start({ WebSocket: NoDiscovery });
+    await anna.online();
+    await anna.chat.close();
+
+    for (const [key, value] of anna.stored) {
+      if (value) anna.stored.set(key, Buffer.from(String(Buffer.from(value)).replace("conference.", "former.")));
+    }
+    anna.start();
+    await eventually(() => stored().includes("conference.localhost"));
+    await anna.online();
+    assert.match(await anna.chat.groups.create({ name: "Trip" }), /@conference\.localhost$/);
+  });
+
   test("an empty group stays archived until its first message", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = await anna.chat.groups.create({ name: "Later" });

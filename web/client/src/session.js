@@ -35,6 +35,7 @@ export class Session {
     isStopped = false;
 
     #login;
+    #hasDiscovered = false;
     /** All open connections, including those that are logging in. @type {Set<Connection>} */
     #connections = new Set();
     #endPause = () => {};
@@ -156,6 +157,18 @@ export class Session {
     }
 
     /** @param {Connection} connection */
+    async #discover(connection) {
+        if (this.#hasDiscovered) return;
+        const assumed = this.services;
+        const services = await findServices(connection);
+        this.#hasDiscovered = true;
+        this.services = services;
+        if (assumed && assumed.rooms !== services.rooms) connection.drop();
+        if (JSON.stringify(assumed) === JSON.stringify(services) || this.isStopped) return;
+        await this.storage.device.update((device) => device && { ...device, services });
+    }
+
+    /** @param {Connection} connection */
     async #start(connection) {
         /** @type {Element[]} */
         const held = [];
@@ -169,7 +182,12 @@ export class Session {
 
         try {
             await this.#login.bind(connection, this.storage.tab);
-            this.services ??= await findServices(connection);
+            // The stored addresses save two round trips before the first list.
+            this.services ??= this.storage.device.get()?.services;
+            const discovery = this.#discover(connection);
+            if (this.services) discovery.catch(logUnexpected);
+            else await discovery;
+
             const ownCarbons = xml('enable', { xmlns: ns.CARBONS }, xml('own', { xmlns: ns.EIDER_CARBONS }));
             await Promise.all([
                 connection.request('set', ownCarbons).catch(ignoreRefusal),

@@ -10,7 +10,8 @@ import { serial } from './tasks.js';
 /** @import { Entry } from './outbox/outbox.js' */
 
 /**
- * @typedef {{id: string, tag: string, tokens: string[]}} Device Only the server learns `id`, whereas `tag` is public.
+ * @typedef {{id: string, tag: string, tokens: string[], services?: import('./protocol/discovery.js').Services}} Device
+ *     Only the server learns `id`, whereas `tag` is public.
  * @typedef {{conversation: string, text: string}} Draft
  * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string}} Invitation
  */

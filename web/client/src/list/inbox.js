@@ -34,19 +34,22 @@ export async function readMuted(connection) {
     return list?.getChildren('chat').map(({ attrs }) => attrs.jid ?? '') ?? [];
 }
 
+/** @param {import('../protocol/connection.js').Connection} connection @param {string} [after] */
+export function inboxPage(connection, after) {
+    const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, '500'), after && xml('after', {}, after));
+    return collect(connection, 'get', connection.account, () => xml('inbox', { xmlns: ns.INBOX }, paging));
+}
+
 /**
  * @param {import('../protocol/connection.js').Connection} connection
  * @param {import('../groups/groups.js').Groups} groups
  */
-export async function readInbox(connection, groups) {
+export async function readInbox(connection, groups, firstPage = inboxPage(connection)) {
     /** @type {Map<string, Partial<ConversationSummary>>} */
     const entries = new Map();
     const seen = new Set();
     for (let after = ''; ;) {
-        const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, '500'), after && xml('after', {}, after));
-        const { results, fin } = await collect(connection, 'get', connection.account, () =>
-            xml('inbox', { xmlns: ns.INBOX }, paging),
-        );
+        const { results, fin } = await (after ? inboxPage(connection, after) : firstPage);
         for (const result of results) {
             const entry = result.getChild('entry', ns.INBOX);
             const state = entry?.getChild('conversation', ns.CONVERSATIONS);
@@ -67,7 +70,7 @@ export async function readInbox(connection, groups) {
                 latest: record && fold([record])[0],
             });
         }
-        if (results.length === 0 || seen.size >= Number(fin?.attrs.total)) {
+        if (results.length === 0 || !after || seen.size >= Number(fin?.attrs.total)) {
             return { entries, isComplete: fin?.attrs.complete !== 'false' };
         }
     }

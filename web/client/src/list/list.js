@@ -1,6 +1,6 @@
 // The live conversation list. The server counts; a plain new message is applied at once, and verified later.
 
-import { ignoreRefusal } from '../errors.js';
+import { ignoreRefusal, logUnexpected } from '../errors.js';
 import { reuse, Value } from '../live.js';
 import { fold } from '../messages/fold.js';
 import { VERIFY_MS } from '../messages/timeline.js';
@@ -8,7 +8,7 @@ import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
-import { readFlags, readInbox, readMuted } from './inbox.js';
+import { inboxPage, readFlags, readInbox, readMuted } from './inbox.js';
 import { UNREAD_MAX } from './unlisted.js';
 
 /** @import { Flags, ConversationSummary } from '../../api.js' */
@@ -22,6 +22,8 @@ export class List {
     #unlisted;
     #refresh;
     #isRefreshing = false;
+    /** Requested during the login, which saves a round trip. @type {ReturnType<typeof inboxPage> | undefined} */
+    #earlyPage;
     /** The server's list. @type {Map<string, Partial<ConversationSummary>> | undefined} */
     #entries;
     /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
@@ -34,10 +36,15 @@ export class List {
         this.#unlisted = parts.unlisted;
         this.#refresh = new Job(session, (connection) => this.#load(connection));
         session.loaders.push(async (connection) => {
-            this.#flags = new Map((await readMuted(connection)).map((address) => [address, { muted: true }]));
+            const muted = readMuted(connection);
+            this.#earlyPage = inboxPage(connection);
+            this.#earlyPage.catch(logUnexpected);
+            this.#flags = new Map((await muted).map((address) => [address, { muted: true }]));
         });
         session.online.on(() => this.#refresh.schedule());
         session.stanzas.on((stanza) => {
+            // It may lack what this stanza changes.
+            if (!stanza.is('presence') && !stanza.getChild('result', ns.MAM)) this.#earlyPage = undefined;
             const change = stanza.getChild('conversation', ns.CONVERSATIONS);
             if (change && session.isFromAccount(stanza) && stanza.attrs.type === 'headline') this.#receiveChange(change);
         });
@@ -52,7 +59,9 @@ export class List {
     async #load(connection) {
         const { groups, names } = this.#parts;
         this.#isRefreshing = true;
-        const inbox = await readInbox(connection, groups)
+        const firstPage = this.#earlyPage;
+        this.#earlyPage = undefined;
+        const inbox = await readInbox(connection, groups, firstPage)
             .catch(ignoreRefusal)
             .finally(() => (this.#isRefreshing = false));
         // The list is incomplete while an archive database is down.
