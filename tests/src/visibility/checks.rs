@@ -55,7 +55,10 @@ impl Sighting {
         let reader = NAME[reader];
         let name = route.name();
         let of = match route {
-            Route::RoomArchive(id) | Route::RoomSearch(id) | Route::ApiRoom(id) => ROOM_NAME[id],
+            Route::RoomArchive(id)
+            | Route::RoomSearch(id)
+            | Route::RoomChanges(id)
+            | Route::ApiRoom(id) => ROOM_NAME[id],
             Route::Card(owner) | Route::Pep(owner, _) => NAME[owner],
             _ => reader,
         };

@@ -47,6 +47,11 @@ pub enum Route {
     Conversations,
     RoomArchive(RoomId),
     RoomSearch(RoomId),
+    /// A query of the reader's archive for the later changes of all messages.
+    Changes,
+    RoomChanges(RoomId),
+    /// One request for the names of all local people.
+    NameList,
     /// A person's vCard.
     Card(Person),
     Pep(Person, Field),
@@ -106,11 +111,13 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
     for message in model.messages.values() {
         if is_all || (topic == Topic::Chat && is_party) {
             routes.extend([Archive, Search, ApiArchive, Conversations, ApiConversations]);
+            routes.extend(message.original.map(|_| Changes));
         }
         if let Address::Room(room) = message.to
             && (is_all || (topic == Topic::Room && room == step.room))
         {
             routes.extend([RoomArchive(room), RoomSearch(room)]);
+            routes.extend(message.original.map(|_| RoomChanges(room)));
             routes.extend([Conversations, ApiConversations]);
             // All people of a host share its API token, so one of them is enough to read a room with it.
             routes.extend(FIRST.contains(&reader).then_some(ApiRoom(room)));
@@ -124,7 +131,8 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
             _ if !is_all && owner != step.who => vec![Card(step.who)],
             Field::Avatar | Field::Diary => vec![Card(owner), Pep(owner, field)],
             Field::OpenNode | Field::PrivateNode => vec![Nodes(HOST[owner])],
-            Field::Note | Field::Name | Field::Email => vec![Card(owner), Card(step.who)],
+            Field::Name => vec![Card(owner), Card(step.who), NameList],
+            Field::Note | Field::Email => vec![Card(owner), Card(step.who)],
         });
     }
     routes.extend((topic == Topic::AllAndExports).then_some(Export));
@@ -151,6 +159,14 @@ impl Life<'_> {
         let query = |fields| format!("<query xmlns='{MAM}'>{}{page}</query>", form(MAM, fields));
         let all = &[][..];
         let search = [("{urn:xmpp:fulltext:0}fulltext", COMMON_WORD)];
+        let ids = Vec::from_iter(
+            self.model
+                .messages
+                .keys()
+                .map(|value| self.message_id(*value)),
+        );
+        let ids = ids.join("</value><value>");
+        let changes = [("{urn:eider:mam:0}changes-of", ids.as_str())];
         let items = |node| format!("<pubsub xmlns='{PUBSUB}'><items node='{node}'/></pubsub>");
         let api = |operation, of| self.site.read_archive(HOST[person], operation, of);
         let (kind, to, payload) = match route {
@@ -158,6 +174,9 @@ impl Life<'_> {
             Search => ("set", own, query(&search)),
             RoomArchive(room) => ("set", names.room(room), query(all)),
             RoomSearch(room) => ("set", names.room(room), query(&search)),
+            Changes => ("set", own, query(&changes)),
+            RoomChanges(room) => ("set", names.room(room), query(&changes)),
+            NameList => ("get", own, name_request(names)),
             Conversations => ("get", own, format!("<inbox xmlns='{INBOX}'/>")),
             Card(of) => ("get", names.jid(of), "<vCard xmlns='vcard-temp'/>".into()),
             Pep(of, field) => ("get", names.jid(of), items(pep_node(field))),
@@ -178,6 +197,14 @@ impl Life<'_> {
         });
         Ok(parts)
     }
+}
+
+fn name_request(names: Names) -> String {
+    let items = LOCALS.map(|person| format!("<item jid='{}'/>", names.jid(person)));
+    format!(
+        "<names xmlns='urn:eider:names:0'>{}</names>",
+        String::from_iter(items)
+    )
 }
 
 async fn export(site: &Site, account: &str) -> Result<Vec<String>> {

@@ -331,7 +331,12 @@ impl Model {
         let receipt = message.receipts[reader];
         let is_latest = || self.is_latest(value, reader);
         let is_open = |to| self.reaches(message.author, to);
+        let as_change = |archive| {
+            self.expect(Sighting(reader, archive, value)) & must_if(message.original.is_some())
+        };
         let verdict = match (route, message.to) {
+            (Changes, _) => as_change(Archive),
+            (RoomChanges(room), _) => as_change(RoomArchive(room)),
             (Hook, _) => message.hook,
             (BotHook, _) => receipt.bot_hook,
             // A waiting notification can still show a text that the archives have lost. It is required only for the latest
@@ -455,6 +460,9 @@ impl Model {
             (Card(_), Field::Name | Field::Email) => served & is_contact,
             (Conversations | ApiConversations, Field::Name) => {
                 May & self.expect_profile(reader, Card(owner), value)
+            }
+            (NameList, Field::Name) => {
+                self.expect_profile(reader, Card(owner), value) & is_local(reader)
             }
             (Push, Field::Name) => May & profile.past_readers.contains(&reader),
             // The roster names the members of a shared group, even blocked ones. Contacts can get the name as a nickname event.
