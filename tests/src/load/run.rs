@@ -78,6 +78,7 @@ async fn run_and_report(options: &RunOptions) -> Result<()> {
         && per_engine.iter().any(|scenario| chosen.contains(scenario))
         || chosen.contains(&Scenario::Cluster)
         || chosen.contains(&Scenario::ArchiveMove)
+        || chosen.contains(&Scenario::Space)
         || chosen.contains(&Scenario::Talk) && options.talk.talk_setups != [Setup::Sqlite]
         || chosen.contains(&Scenario::Day) && options.kinds().contains(&Kind::Ejabberd);
     let eider = options.kinds().contains(&Kind::Eider);

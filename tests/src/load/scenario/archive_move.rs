@@ -27,10 +27,12 @@ const ROWS_PER_ACCOUNT: u32 = 1_000;
 /// The names of the two databases.
 const MAIN: &str = "eider";
 const ARCHIVE: &str = "archive";
+const TABLE_BYTES: &str =
+    "SELECT sum(pg_total_relation_size(relid))::bigint FROM pg_stat_user_tables";
 /// The scenario fails after this many windows without progress.
 const STALLED_WINDOWS: usize = 36;
 
-/// Moves a tenth of the rows, and then all of them on a new server.
+/// Moves a tenth of the rows, and then all of them on a new server, and with the other binary if there is one.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     if let Err(error) = both_sizes(run).await {
         failed("moving to an archive database", "eider", &error);
@@ -40,19 +42,30 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 
 async fn both_sizes(run: &mut Run<'_>) -> Result<()> {
     let rows = run.options.moved_rows;
-    let tenth = one_size(run, rows / 10).await?;
-    let memory = one_size(run, rows).await?;
-    report(run, rows, MEMORY_RATIO, memory / tenth, "times");
+    let tenth = one_size(run, Kind::Eider, rows / 10).await?;
+    let memory = one_size(run, Kind::Eider, rows).await?;
+    report(
+        run,
+        Kind::Eider,
+        rows,
+        MEMORY_RATIO,
+        memory / tenth,
+        "times",
+    );
+    if run.options.other.is_some() {
+        one_size(run, Kind::Other, rows).await?;
+    }
     Ok(())
 }
 
-fn report(run: &mut Run<'_>, rows: u32, name: &str, value: f64, unit: &'static str) {
+fn report(run: &mut Run<'_>, kind: Kind, rows: u32, name: &str, value: f64, unit: &'static str) {
     let name = format!("moving {rows} rows: {name}");
-    run.report.add(Row::new(name, "eider").value(value, unit));
+    run.report
+        .add(Row::new(name, kind.name()).value(value, unit));
 }
 
 /// Returns the server's peak memory during the move.
-async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
+async fn one_size(run: &mut Run<'_>, kind: Kind, rows: u32) -> Result<f64> {
     let (site, options) = (run.site, run.options);
     let plan = Plan {
         engine: Engine::Postgres,
@@ -61,7 +74,7 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     };
     let (main, archive) = (site.postgres()?, Postgres::start(&site.directory).await?);
     let url = archive.database(ARCHIVE).await?;
-    let mut server = Server::start(Kind::Eider, site, &plan).await?;
+    let mut server = Server::start(kind, site, &plan).await?;
     let rows_each = rows / plan.accounts;
     ensure!(rows_each > 1, "{rows} rows are too few for so many pairs");
     fill(main, rows_each).await?;
@@ -81,29 +94,38 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     let pid = server.pid().context("the server has exited")?;
     process::reset_peak(pid)?;
     let (resident, began) = (server.resident_kib() as f64, Instant::now());
+    let processes = [pid, main.pid()?, archive.pid()?];
+    let cpu_before = processes.map(process::cpu);
     add_archive_database(run, &server, &url).await?;
     let during = chat_until_moved(main, &mut chat, &mut server).await?;
     let seconds = began.elapsed().as_secs_f64();
+    let cpu = processes.map(process::cpu);
     let peak = process::peak_kib(pid).context("the server has exited")?;
     drop(chat);
     let chat_seconds = move_start.at.elapsed().as_secs_f64();
     let moved = count_moved(main, &archive, plan.accounts, rows_each).await?;
 
-    let mut add = |name: &str, value: f64, unit: &'static str| report(run, rows, name, value, unit);
+    let mut add =
+        |name: &str, value: f64, unit: &'static str| report(run, kind, rows, name, value, unit);
     add("rate", moved / seconds, "rows/s");
+    for (index, name) in ["server", "main database", "archive database"]
+        .iter()
+        .enumerate()
+    {
+        let micros = (cpu[index] - cpu_before[index]).as_micros() as f64;
+        add(
+            &format!("{name}'s CPU time, with chat"),
+            micros / moved,
+            "µs/row",
+        );
+    }
     add("memory before", resident / 1024.0, "MiB");
     add("peak memory", peak / 1024.0, "MiB");
-    let [before, during] = [("before", before), ("during", during)].map(|(name, mut all)| {
-        all.sort_by(f64::total_cmp);
-        add(&format!("p99 {name}"), all[all.len() / 2], "ms");
-        add(&format!("highest p99 {name}"), all[all.len() - 1], "ms");
-        all[all.len() / 2]
-    });
-    add(LATENCY_RATIO, during / before, "times");
+    add_latencies(&mut add, before, during);
 
     // Autovacuum would do this later, so it is part of the cost.
     main.query_number_in(MAIN, "VACUUM archive_2026_01").await?;
-    archive.query_number_in(ARCHIVE, "VACUUM archive").await?;
+    archive.query_number_in(ARCHIVE, "VACUUM").await?;
     let end = WriteTotals::read(main).await?;
     let archive_end = WriteTotals::read(&archive).await?;
     // The chat's own writes are estimated from the baseline windows, and subtracted.
@@ -116,10 +138,23 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
         let name = format!("archive database's {kind}");
         add(&name, bytes / moved, "B/row");
     }
-    let size = "SELECT pg_total_relation_size('archive') + pg_total_relation_size('archive_words')";
-    let size = archive.query_number_in(ARCHIVE, size).await? as f64;
+    let size = archive.query_number_in(ARCHIVE, TABLE_BYTES).await? as f64;
     add("archive database's size", size / moved, "B/row");
     Ok(peak)
+}
+
+fn add_latencies(
+    add: &mut impl FnMut(&str, f64, &'static str),
+    before: Vec<f64>,
+    during: Vec<f64>,
+) {
+    let [before, during] = [("before", before), ("during", during)].map(|(name, mut all)| {
+        all.sort_by(f64::total_cmp);
+        add(&format!("p99 {name}"), all[all.len() / 2], "ms");
+        add(&format!("highest p99 {name}"), all[all.len() - 1], "ms");
+        all[all.len() / 2]
+    });
+    add(LATENCY_RATIO, during / before, "times");
 }
 
 /// Gives each account delivered messages from January 2026. Every round of messages has its own order of accounts, so that an
@@ -199,6 +234,11 @@ async fn count_moved(
 ) -> Result<f64> {
     let count = "SELECT count(*) FROM archive WHERE month = 24312";
     let stayed = main.query_number_in(MAIN, count).await?;
+    let has_blocks = "SELECT count(to_regclass('archive_block'))";
+    let count = match archive.query_number_in(ARCHIVE, has_blocks).await? {
+        0 => count,
+        _ => "SELECT sum(row_count) FROM archive_block",
+    };
     let moved = archive.query_number_in(ARCHIVE, count).await?;
     let all = i64::from(accounts) * i64::from(rows_each);
     ensure!(

@@ -1,5 +1,6 @@
 //! The database space of an archived message, the rate at which PostgreSQL commits messages, and the time of archive queries.
 
+mod moved;
 mod queries;
 mod service;
 mod sizes;
@@ -38,6 +39,9 @@ struct Filled {
 
 /// Measures Eider, and the other binary if there is one.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
+    if let Err(error) = moved::measure(run).await {
+        failed("space of moved messages", "eider", &error);
+    }
     if let Err(error) = compare(run).await {
         failed("space", "eider", &error);
     }

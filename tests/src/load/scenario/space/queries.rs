@@ -21,7 +21,7 @@ const REPEATS: usize = 4;
 /// One account in this many sends queries.
 const ACCOUNT_STEP: usize = 7;
 
-const QUERIES: [Query; 5] = [
+pub const QUERIES: [Query; 5] = [
     Query::LastPage,
     Query::WithPeer,
     Query::ByTime,
@@ -30,7 +30,7 @@ const QUERIES: [Query; 5] = [
 ];
 
 #[derive(Clone, Copy)]
-enum Query {
+pub enum Query {
     LastPage,
     WithPeer,
     ByTime,
@@ -40,7 +40,7 @@ enum Query {
 }
 
 impl Query {
-    fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::LastPage => "last page",
             Self::WithPeer => "last page with a peer",
@@ -50,7 +50,7 @@ impl Query {
     }
 
     /// The request for a page of 50 messages. Each repeat has another peer or word.
-    fn stanza(self, contacts: &[String], since: &str, repeat: usize) -> String {
+    pub fn stanza(self, contacts: &[String], since: &str, repeat: usize) -> String {
         let field =
             |name: &str, value: &str| format!("<field var='{name}'><value>{value}</value></field>");
         let (filter, position) = match self {
@@ -73,13 +73,13 @@ impl Query {
 
 /// The answers of one cluster to one of [`QUERIES`].
 #[derive(Clone, Default)]
-struct Answers {
+pub struct Answers {
     times: Latencies,
-    results: u32,
+    pub results: u32,
 }
 
 impl Answers {
-    async fn ask(&mut self, connection: &mut Connection, stanza: &str) -> Result<()> {
+    pub async fn ask(&mut self, connection: &mut Connection, stanza: &str) -> Result<()> {
         let (began, results) = (Instant::now(), AtomicU32::new(0));
         connection.push_stanza(stanza);
         let is_answer = |element: &[u8]| {

@@ -64,7 +64,12 @@ impl Database {
         Ok(sqlx::query_scalar(sql).fetch_one(&mut self.0).await?)
     }
 
-    async fn number(&mut self, sql: &'static str) -> Result<i64> {
+    pub async fn account_id(&mut self, localpart: &str) -> Result<i64> {
+        let select = sqlx::query_scalar("SELECT id FROM account WHERE localpart = $1");
+        Ok(select.bind(localpart).fetch_one(&mut self.0).await?)
+    }
+
+    pub async fn number(&mut self, sql: &'static str) -> Result<i64> {
         Ok(sqlx::query_scalar(sql).fetch_one(&mut self.0).await?)
     }
 }

@@ -18,6 +18,10 @@ const LETTERS: &[u8] = b"eeeeeetttttaaaaoooiiiinnnnssshhhrrrddllccuummwfgypbvk";
 
 const RECEIPT_REQUEST: &str =
     "<request xmlns='urn:xmpp:receipts'/><markable xmlns='urn:xmpp:chat-markers:0'/>";
+const RECEIPTS: [&str; 2] = [
+    "received xmlns='urn:xmpp:receipts'",
+    "displayed xmlns='urn:xmpp:chat-markers:0'",
+];
 const ACTIVE: &str = "<active xmlns='http://jabber.org/protocol/chatstates'/>";
 const STORE: &str = "<store xmlns='urn:xmpp:hints'/>";
 const OMEMO: &str = "eu.siacs.conversations.axolotl";
@@ -45,6 +49,25 @@ impl Content {
             Self::Receipt => "receipt",
         }
     }
+}
+
+/// What an archive consists of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Conversation {
+    /// Messages from and to contacts, each with its receipt and read marker.
+    Plain,
+    Omemo,
+    /// Messages from all accounts, of which a few write most.
+    Room,
+}
+
+/// A stanza as an archive stores it.
+pub struct Archived {
+    pub peer: String,
+    pub peer_resource: Option<String>,
+    pub xml: String,
+    /// What a search finds it by.
+    pub text: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,28 +154,99 @@ impl Traffic {
         let to = &self.users[contact(sender, random.below(2 * NEIGHBOURS))];
         let id = uuid(random, from.client);
         let mut address = format!("{}@{HOST}", to.name);
-        let mut children = match content {
+        let children = match content {
             Content::Plain => format!("<body>{}</body>{RECEIPT_REQUEST}", text(random)),
             Content::Omemo => encrypted(random, from, to) + RECEIPT_REQUEST,
             Content::Receipt => {
                 address = format!("{address}/{}", to.resource);
-                let element = *random.pick(&[
-                    "received xmlns='urn:xmpp:receipts'",
-                    "displayed xmlns='urn:xmpp:chat-markers:0'",
-                ]);
+                let element = *random.pick(&RECEIPTS);
                 format!("<{element} id='{}'/>{STORE}", uuid(random, to.client))
             }
         };
-        // Conversations uses an origin-id only in some rooms.
-        if from.client != Client::Conversations {
-            if content != Content::Receipt {
-                children.push_str(ACTIVE);
-            }
-            children.push_str(&format!("<origin-id xmlns='urn:xmpp:sid:0' id='{id}'/>"));
-        }
-        let stanza = format!("<message to='{address}' type='chat' id='{id}'>{children}</message>");
-        (sender, stanza)
+        (
+            sender,
+            stanza(from, &format!("to='{address}'"), &id, content, children),
+        )
     }
+
+    /// The stanzas that the next message adds to an account's archive.
+    pub fn archived(&mut self, account: usize, conversation: Conversation) -> Vec<Archived> {
+        let random = &mut self.random;
+        let is_room = conversation == Conversation::Room;
+        let peer = if is_room {
+            zipf(random, ACCOUNTS as f64)
+        } else {
+            contact(account, random.below(2 * NEIGHBOURS))
+        };
+        let peer = &self.users[peer];
+        let own = &self.users[account];
+        let [from, to] = if is_room || random.below(2) == 0 {
+            [peer, own]
+        } else {
+            [own, peer]
+        };
+        let archived = |xml: String, text: Option<String>| Archived {
+            peer: format!("{}@{HOST}", peer.name),
+            peer_resource: xml.contains(&peer.resource).then(|| peer.resource.clone()),
+            xml,
+            text,
+        };
+        let full = |user: &User| format!("{}@{HOST}/{}", user.name, user.resource);
+
+        let id = uuid(random, from.client);
+        let text = (conversation != Conversation::Omemo).then(|| text(random));
+        let body = match &text {
+            Some(text) => format!("<body>{text}</body>"),
+            None => encrypted(random, from, to),
+        };
+        let addresses = format!("from='{}' to='{}@{HOST}'", full(from), to.name);
+        let mut all = vec![archived(
+            stanza(
+                from,
+                &addresses,
+                &id,
+                Content::Plain,
+                body + RECEIPT_REQUEST,
+            ),
+            text,
+        )];
+        if is_room {
+            return all;
+        }
+
+        let addresses = format!("from='{}' to='{}'", full(to), full(from));
+        for element in RECEIPTS {
+            let children = format!("<{element} id='{id}'/>{STORE}");
+            all.push(archived(
+                stanza(
+                    to,
+                    &addresses,
+                    &uuid(random, to.client),
+                    Content::Receipt,
+                    children,
+                ),
+                None,
+            ));
+        }
+        all
+    }
+}
+
+fn stanza(
+    from: &User,
+    addresses: &str,
+    id: &str,
+    content: Content,
+    mut children: String,
+) -> String {
+    // Conversations uses an origin-id only in some rooms.
+    if from.client != Client::Conversations {
+        if content != Content::Receipt {
+            children.push_str(ACTIVE);
+        }
+        children.push_str(&format!("<origin-id xmlns='urn:xmpp:sid:0' id='{id}'/>"));
+    }
+    format!("<message {addresses} type='chat' id='{id}'>{children}</message>")
 }
 
 fn contact(account: usize, number: usize) -> usize {
