@@ -96,7 +96,16 @@ await step("photos are attached by button, paste and drop, and are seen", async 
   await juliet.page.waitForFunction(() => [...document.images].filter((image) => image.naturalWidth === 2).length === 3);
 });
 await step("a voice message is recorded, and can be played", async () => {
+  // On a busy machine, the first sound comes later than the page's timer says.
+  await romeo.page.evaluate(() => {
+    const { start } = MediaRecorder.prototype;
+    MediaRecorder.prototype.start = function (...options) {
+      this.addEventListener("start", () => (window.hasSound = true));
+      start.apply(this, options);
+    };
+  });
   await romeo.press("Record a voice message");
+  await romeo.page.waitForFunction(() => window.hasSound);
   await romeo.sees("[role=timer]", "Recording");
   await romeo.lacks("[role=timer]", "0:00");
   await romeo.press("Send");
