@@ -16,6 +16,7 @@ const CLIENTS = [
   { path: "/chat/", row: CHATS, logIn: (page) => user(page).logIn(env.EIDER_JULIET) },
   { path: "/chat/classic", row: ".recent-chats button", logIn: (page) => enterChat(page, env.EIDER_JULIET) },
 ];
+const sockets = [];
 const juliet = await person("chat-juliet");
 const settled = () => juliet.client.iqCaller.get(xml("ping", "urn:xmpp:ping"), env.EIDER_HOST);
 
@@ -27,20 +28,25 @@ function report(name, values) {
 /** Forwards a connection with a delay, after one round trip for the TCP handshake. */
 function delay(browser) {
   const server = connect({ host: "127.0.0.1", port: env.EIDER_WEB_PORT, noDelay: true });
+  sockets.push(browser);
   for (const [from, to] of [[browser, server], [server, browser]]) {
     from.on("error", () => {}).on("close", () => setTimeout(() => to.end(), ROUND_TRIP_MS / 2));
     setTimeout(() => from.on("data", (data) => setTimeout(() => to.write(data), ROUND_TRIP_MS / 2)), ROUND_TRIP_MS);
   }
 }
 
-/** Starts a browser with the client's profile, and returns the time from the navigation to the first frame with the list. */
-async function timeToList({ path, row, logIn }, visit) {
-  const browser = await launch({ userDataDir: `${env.HOME}/${path.replaceAll("/", "-")}` }, DISTANT);
-  const [page] = await browser.pages();
+/** Opens the client on new connections, and returns the time from the navigation to the first frame with the list. */
+async function timeToList({ browser, path, row, logIn }, visit) {
+  for (const socket of sockets.splice(0)) socket.destroy();
+  const page = await browser.newPage();
   if (visit === "empty cache") await (await page.createCDPSession()).send("Network.clearBrowserCache");
   await page.evaluateOnNewDocument((row) => {
-    const check = () => (document.querySelector(row) ? setTimeout(() => (window.listed = performance.now())) : requestAnimationFrame(check));
-    check();
+    const afterFrame = () => setTimeout(() => (window.listed = performance.now()));
+    new MutationObserver((_, observer) => {
+      if (!document.querySelector(row)) return;
+      observer.disconnect();
+      requestAnimationFrame(afterFrame);
+    }).observe(document, { childList: true, subtree: true });
   }, row);
 
   await page.goto(ORIGIN + path);
@@ -48,9 +54,9 @@ async function timeToList({ path, row, logIn }, visit) {
   const time = await (await page.waitForFunction(() => window.listed, { polling: 100 })).jsonValue();
   if (visit === "login") {
     const bytes = await page.evaluate(() => performance.getEntries().reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0));
-    console.log(`        ${path}: ${bytes} bytes, ${(await page.$$(row)).length} rows at first`);
+    console.log(`        ${path}: ${bytes} bytes`);
   }
-  await browser.close();
+  await page.close();
   return time;
 }
 
@@ -75,7 +81,10 @@ await step("the time to the list", async () => {
   for (const name of names) await juliet.say(address(name), `Hello, ${name}`).then(settled);
   await once(createServer({ noDelay: true }, delay).listen(env.EIDER_WEB_PORT, DISTANT), "listening");
 
-  for (const client of CLIENTS) await timeToList(client, "login");
+  for (const client of CLIENTS) {
+    client.browser = await launch({}, DISTANT);
+    await timeToList(client, "login");
+  }
   for (const visit of ["empty cache", "full cache"]) {
     const times = CLIENTS.map(() => []);
     for (let round = 0; round < ROUNDS; round++) {
@@ -83,6 +92,7 @@ await step("the time to the list", async () => {
     }
     CLIENTS.forEach(({ path }, at) => report(`${path}, ${visit}`, times[at]));
   }
+  for (const { browser } of CLIENTS) await browser.close();
 });
 await step("a long history", async () => {
   for (let number = 1; number <= HISTORY; number++) {
