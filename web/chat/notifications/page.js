@@ -4,7 +4,7 @@ import { previewOf } from '../messages/preview.js';
 import { useEvent, useLive, useLoaded } from '../state/live.js';
 import { authorOf, ownMember } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
-import { client, summaryOf } from '../state/session.js';
+import { client, session, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { useLayoutEffect } from '../vendor/preact.js';
 import { subscribeToPush, workerReady } from './push.js';
@@ -24,6 +24,9 @@ async function notify(message) {
     if (muted || document.hasFocus() || globalThis.Notification?.permission !== 'granted') return;
     // As with push, a public group notifies only for mentions.
     if (isPublic && !mentionsUser(message)) return;
+
+    // The system keeps notifications after the user of a shared computer has left.
+    if (!session.get()?.isTrusted) return;
 
     const { text } = previewOf(message);
     const body = isGroup ? `${authorOf(message).name}: ${text}` : text;
