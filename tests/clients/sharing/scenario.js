@@ -1,4 +1,5 @@
 // Two windows of /chat share photos, a voice message, and files that would steal the login.
+import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { ORIGIN, TIMEOUT_MS, checkWindows, env, finish, step } from "./browser.js";
 import { CHATS, MESSAGES, items, login } from "./chat.js";
@@ -6,6 +7,9 @@ import { CHATS, MESSAGES, items, login } from "./chat.js";
 // Red, 2 by 2.
 const PICTURE =
   "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==";
+// A JPEG segment that turns the picture by 90 degrees, and has the GPS area "Mantua".
+const EXIF = "ffe1004e457869660000" + "4d4d002a00000008" + "0002011200030000000100060000882500040000000100000026" + "00000000"
+  + "0001001c00070000000e0000003800000000" + Buffer.from("ASCII\0\0\0Mantua").toString("hex");
 // Reads what the chat client keeps of its session, and shows how much that is.
 const THIEF = `(async () => {
   const kept = [...Object.keys(localStorage), ...(await indexedDB.databases()).map((one) => one.name)];
@@ -133,13 +137,63 @@ for (const [name, content] of Object.entries(THIEVES)) {
     if (!could.test(got.join())) throw new Error(got.join());
   });
 }
+await step("a chosen photo waits while he creates a group, and arrives upright and without its location", async () => {
+  const url = await romeo.page.evaluate(() => document.createElement("canvas").toDataURL("image/jpeg"));
+  const plain = Buffer.from(url.split(",")[1], "base64");
+  const photo = Buffer.concat([plain.subarray(0, 2), Buffer.from(EXIF, "hex"), plain.subarray(2)]);
+  await romeo.chooseFile("Attach a photo or file", save("exile.jpg", photo));
+  await romeo.press("New chat", "New group");
+  await romeo.fill("Name of the group", "Feast");
+  await romeo.press("Create group");
+  await romeo.sees("h2 button", "Feast");
+  await romeo.lacks(items("Attachments"));
+  await (await romeo.sees(`${CHATS} > button`, "Draft:", "exile.jpg")).evaluate((row) => row.click());
+  await romeo.press("Send");
+
+  const { size, content } = await (await juliet.sees("img[src$='exile.jpg']")).evaluate(async (image) => {
+    const file = await (await fetch(image.src)).blob();
+    const { width, height } = await createImageBitmap(file);
+    return { size: [width, height], content: await file.text() };
+  });
+  assert.deepEqual(size, [150, 300]);
+  assert(!content.includes("Mantua"));
+});
+await step("she can join his group only while it is public, and is told when she is muted", async () => {
+  await romeo.open("Feast");
+  const [address] = new URLSearchParams(await romeo.page.evaluate(() => location.hash)).values();
+  await juliet.press("New chat", "Join a group");
+  await juliet.fill("Address of the group", address);
+  await juliet.fill("Your name in this group", "Juliet");
+  await juliet.press("Join");
+  await juliet.sees("[role=alert]");
+  await romeo.press("Chat options", "Group info", "Make group public", "Make group public");
+  await romeo.sees("h3", "Anybody with the address can join");
+  await juliet.press("Join");
+
+  await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
+  await romeo.press("Mute in this group");
+  await juliet.sees("[role=status]", "only when an admin allows it");
+  await romeo.press("Make group private", "Make group private");
+  await juliet.sees("[role=status]", "no longer in this group");
+  await romeo.sees("h3", "Only invited people can join");
+  await romeo.press("Close");
+});
+await step("a username that the search does not know is offered as an address", async () => {
+  await romeo.press("New chat");
+  await romeo.fill("Name or full address", "Rosaline");
+  await romeo.press(`Try rosaline@${env.EIDER_HOST}`);
+  await romeo.sees("h2 button", `rosaline@${env.EIDER_HOST}`);
+});
 await step("she blocks him, and deletes the chat", async () => {
+  await romeo.press("New chat", env.EIDER_JULIET);
+  await romeo.reads("Hello");
+  await juliet.open("Romeo");
   await juliet.press("Chat options", "Block", "Block");
   await juliet.control("Unblock");
   await romeo.say("Why?");
   await romeo.reads("Why?", "Not sent");
   await juliet.press("Chat options", "Delete chat", "Delete chat");
-  await juliet.lacks(CHATS);
+  await juliet.lacks(CHATS, "Romeo");
 });
 await checkWindows();
 await finish();

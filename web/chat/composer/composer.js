@@ -11,6 +11,7 @@ import { FileButton } from '../ui/form.js';
 import { isTouchScreen } from '../ui/input.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
+import { useAttachments } from './attachments.js';
 import { useDraft } from './draft.js';
 import { DropTarget, FileTray } from './files.js';
 import { findMentions } from './mentions.js';
@@ -34,7 +35,7 @@ function useContent({ summary: { address }, intent, onIntent, onShowNewest }) {
     const conversation = client().conversation(address);
     const edited = intent?.kind === 'edit' ? intent.message : undefined;
     const [text, setText] = useDraft(conversation, edited);
-    const [files, setFiles] = useState(/** @type {File[]} */ ([]));
+    const { files, isPreparing, setFiles, append, attach } = useAttachments(address);
     const trimmed = text.trim();
 
     /** @param {Content} content */
@@ -43,7 +44,7 @@ function useContent({ summary: { address }, intent, onIntent, onShowNewest }) {
         const queued = conversation.send(content).then((key) => file && keepOutgoingPhoto(key, file));
         if (await attempt(queued)) return;
         if (content.text) setText(content.text);
-        if (file) setFiles((others) => [...others, file]);
+        if (file) append(file);
     }
 
     /** The first file takes the text as its caption. @param {File[]} attached */
@@ -63,16 +64,16 @@ function useContent({ summary: { address }, intent, onIntent, onShowNewest }) {
         if (trimmed === message.text || (await attempt(conversation.edit(message, trimmed)))) onIntent(undefined);
     }
 
-    return { text, setText, files, setFiles, edited, send, submit: () => (edited ? save(edited) : send(files)) };
+    const submit = () => !isPreparing && (edited ? save(edited) : send(files));
+    return { text, setText, files, isPreparing, setFiles, attach, edited, send, submit };
 }
 
 /** @param {ComposerProps} props */
 export function Composer(props) {
     const { summary, timeline, intent, onIntent } = props;
-    const { text, setText, files, setFiles, edited, send, submit } = useContent(props);
+    const { text, setText, files, isPreparing, setFiles, attach, edited, send, submit } = useContent(props);
     const [isRecording, setRecording] = useState(false);
     const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
-    const attach = (/** @type {File[]} */ added) => setFiles([...files, ...added]);
     const cancel = () => onIntent(undefined);
     useLayoutEffect(() => {
         if (intent || !isTouchScreen()) field.current?.focus();
@@ -83,7 +84,7 @@ export function Composer(props) {
         if (message) onIntent({ kind: 'edit', message });
     }
 
-    const isEmpty = !text.trim() && files.length === 0 && !edited;
+    const isEmpty = !text.trim() && files.length === 0 && !isPreparing && !edited;
     const keys = { Enter: !isTouchScreen() && submit, Escape: cancel, ArrowUp: isEmpty && !intent && editLast };
     const placeholder = files.length > 0 ? texts.caption : texts.message;
     const editor = html`
@@ -95,7 +96,7 @@ export function Composer(props) {
             ${
                 isEmpty
                     ? html`<${IconButton} icon="Mic" label=${texts.record} look="primary" onClick=${() => setRecording(true)} />`
-                    : html`<${SendButton} isEdit=${Boolean(edited)} onClick=${submit} />`
+                    : html`<${SendButton} isEdit=${Boolean(edited)} disabled=${isPreparing} onClick=${submit} />`
             }
         </div>
     `;
@@ -104,22 +105,22 @@ export function Composer(props) {
     return html`
         <div class="composer">
             ${intent && html`<${IntentBar} ...${intent} onCancel=${cancel} />`}
-            <${FileTray} files=${files} onChange=${setFiles} />
+            <${FileTray} files=${files} isPreparing=${isPreparing} onChange=${setFiles} />
             ${isRecording ? html`<${Recorder} onSend=${sendRecording} onClose=${() => setRecording(false)} />` : editor}
         </div>
         <${DropTarget} onFiles=${attach} />
     `;
 }
 
-/** It does not take the focus, so that a phone's keyboard stays open. @param {{isEdit: boolean, onClick(): void}} props */
-function SendButton({ isEdit, onClick }) {
+/** It does not take the focus, so that a phone's keyboard stays open. @param {{isEdit: boolean}} props */
+function SendButton({ isEdit, ...attributes }) {
     return html`
         <${IconButton}
             icon=${isEdit ? 'Check' : 'SendHorizontal'}
             label=${isEdit ? texts.save : texts.send}
             look="primary"
             onMouseDown=${(/** @type {Event} */ event) => event.preventDefault()}
-            onClick=${onClick}
+            ...${attributes}
         />
     `;
 }

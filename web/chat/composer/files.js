@@ -3,7 +3,7 @@
 import { mediaOf } from '../messages/preview.js';
 import { useEvent, useObjectUrl } from '../state/live.js';
 import { texts } from '../texts/texts.js';
-import { Icon, IconButton, Placeholder } from '../ui/basics.js';
+import { Icon, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { html, useState } from '../vendor/preact.js';
 
 /** @param {{onFiles(files: File[]): void}} props */
@@ -49,9 +49,9 @@ function Thumbnail({ file }) {
     `;
 }
 
-/** @param {{files: File[], onChange(files: File[]): void}} props */
-export function FileTray({ files, onChange }) {
-    if (files.length === 0) return null;
+/** @param {{files: File[], isPreparing: boolean, onChange(files: File[]): void}} props */
+export function FileTray({ files, isPreparing, onChange }) {
+    if (files.length === 0 && !isPreparing) return null;
     return html`
         <ul class="tray" aria-label=${texts.attachments}>
             ${files.map((file) => html`
@@ -64,6 +64,7 @@ export function FileTray({ files, onChange }) {
                     />
                 </li>
             `)}
+            ${isPreparing && html`<li><${Spinner} /></li>`}
         </ul>
     `;
 }

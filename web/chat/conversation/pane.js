@@ -2,7 +2,7 @@
 
 import { Composer } from '../composer/composer.js';
 import { useLive, useRedraw } from '../state/live.js';
-import { loadMembers, membersOf } from '../state/members.js';
+import { loadMembers, membersOf, ownMember } from '../state/members.js';
 import { useName } from '../state/profiles.js';
 import { openChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
@@ -67,6 +67,7 @@ export function ChatPane({ summary, around }) {
     const redraw = useRedraw();
     const element = useFocusWhileOpen();
     useMembers(summary);
+    const isMuted = ownMember(address)?.isMuted;
 
     function showNewest() {
         if (timeline.get().hasNewer) return openChat(address);
@@ -75,6 +76,7 @@ export function ChatPane({ summary, around }) {
         redraw();
     }
 
+    const obstacle = (isBlocked && texts.youBlocked) || (left && texts.notMember) || (isMuted && texts.youAreMuted);
     const shared = { summary, timeline, onIntent: setIntent, onShowNewest: showNewest };
     return html`
         <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)}>
@@ -82,8 +84,8 @@ export function ChatPane({ summary, around }) {
             <${ConnectionNotice} />
             <${MessageHistory} key=${timeline} scroller=${scroller} around=${around} ...${shared} />
             ${
-                left || isBlocked
-                    ? html`<${ReadOnly} address=${address} isBlocked=${isBlocked} />`
+                obstacle
+                    ? html`<${ReadOnly} address=${address} reason=${obstacle} isBlocked=${isBlocked} />`
                     : html`<${Composer} intent=${intent} ...${shared} />`
             }
             <${Announcer} address=${address} />
@@ -91,11 +93,11 @@ export function ChatPane({ summary, around }) {
     `;
 }
 
-/** @param {{address: string, isBlocked: boolean}} props */
-function ReadOnly({ address, isBlocked }) {
+/** @param {{address: string, reason: string, isBlocked: boolean}} props */
+function ReadOnly({ address, reason, isBlocked }) {
     return html`
         <div class="read-only">
-            <p>${isBlocked ? texts.youBlocked : texts.notMember}</p>
+            <p role="status">${reason}</p>
             ${
                 isBlocked &&
                 html`<button class="button" onClick=${() => attempt(client().people.unblock(address))}>${texts.unblock}</button>`

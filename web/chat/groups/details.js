@@ -15,6 +15,7 @@ import { confirmAction, showDialog } from '../ui/dialog.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { copyText } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
+import { AccessRow } from './access.js';
 import { confirmLeave, showAddMembers } from './forms.js';
 
 /** @import { Member, Profile, Role } from '../../client/api.js' */
@@ -113,6 +114,8 @@ function Details({ group }) {
         ${!summary.left && html`
             <${Members} group=${group} />
             <div class="section">
+                <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
+                ${isOwner && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
             </div>

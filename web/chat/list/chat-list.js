@@ -1,5 +1,6 @@
 // The rows of the list of chats.
 
+import { attachmentsOf } from '../composer/attachments.js';
 import { DeliveryState, Preview, typingText } from '../messages/preview.js';
 import { useLive } from '../state/live.js';
 import { authorOf, membersOf } from '../state/members.js';
@@ -12,17 +13,23 @@ import { Avatar } from '../ui/avatar.js';
 import { classes, Icon } from '../ui/basics.js';
 import { contextGestures } from '../ui/input.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
-import { html, useMemo } from '../vendor/preact.js';
+import { html, useEffect, useMemo, useState } from '../vendor/preact.js';
 import { chatActions } from './actions.js';
 
 /** @import { ConversationSummary } from '../../client/api.js' */
 
+/** These fill a screen, and are drawn one frame before the others. */
+const FIRST_ROWS = 20;
+
 /** @param {{chats: readonly ConversationSummary[], label?: string, onOpen?(): void}} props */
 export function ChatList({ chats, label = texts.chats, onOpen }) {
     const { address } = useLive(route);
+    const [limit, setLimit] = useState(FIRST_ROWS);
+    useEffect(() => setLimit(Infinity), []);
+    const shown = chats.slice(0, limit);
     return html`
         <ul aria-label=${label} onClick=${onOpen}>
-            ${chats.map(
+            ${shown.map(
                 (summary) => html`<${ChatRow} key=${summary.address} summary=${summary} isOpen=${summary.address === address} />`,
             )}
         </ul>
@@ -69,7 +76,8 @@ export function UnreadBadge({ count }) {
 function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
     const conversation = client().conversation(address);
     const typing = useLive(conversation.typing);
-    const draft = useLive(conversation.draft);
+    const files = useLive(attachmentsOf(address));
+    const draft = useLive(conversation.draft) || files[0]?.name;
     useLive(membersOf(address));
     if (left) return texts.notMember;
     if (typing.length > 0)

@@ -4,6 +4,7 @@ import { showJoinGroup, showNewGroup } from '../groups/forms.js';
 import { NobodyFound, PeopleList, usePeople } from '../people/finder.js';
 import { mayInvite, showInvitation } from '../people/invitation.js';
 import { useLive } from '../state/live.js';
+import { openChat } from '../state/route.js';
 import { texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
@@ -30,7 +31,7 @@ function NewChat() {
             ${
                 query &&
                 found.length === 0 &&
-                html`<${NobodyFound} isLoading=${isLoading} />`
+                html`<${NobodyFound} query=${query} isLoading=${isLoading} onTry=${openChat} />`
             }
         </div>
     `;

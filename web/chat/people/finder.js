@@ -1,11 +1,11 @@
 // Finds people by name or address, to write to them or to select them.
 
-import { isAddress, typedAddress } from '../state/address.js';
+import { domainOf, isAddress, typedAddress } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
 import { matchesName, nameOf } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client } from '../state/session.js';
-import { texts } from '../texts/texts.js';
+import { fill, texts } from '../texts/texts.js';
 import { Icon, Placeholder, Spinner } from '../ui/basics.js';
 import { SearchField } from '../ui/form.js';
 import { html, useState } from '../vendor/preact.js';
@@ -53,9 +53,22 @@ export function PeopleList({ people, onOpen }) {
     `;
 }
 
-/** @param {{isLoading: boolean}} props */
-export function NobodyFound({ isLoading }) {
-    return isLoading ? html`<${Spinner} />` : html`<${Placeholder} icon="Search" text=${texts.nobodyFound} />`;
+/**
+ * The server does not reveal who has an account, so a word that could be a username is offered as an address.
+ * @param {{query: string, isLoading: boolean, onTry(address: string): void}} props
+ */
+export function NobodyFound({ query, isLoading, onTry }) {
+    if (isLoading) return html`<${Spinner} />`;
+    const address = `${typedAddress(query)}@${domainOf(client().address)}`;
+    return html`
+        <${Placeholder} icon="Search" text=${query ? texts.nobodyFound : texts.typeName}>
+            ${isAddress(address) && html`
+                <button type="button" class="button" onClick=${() => onTry(address)}>
+                    ${fill(texts.tryAddress, { address })}
+                </button>
+            `}
+        <//>
+    `;
 }
 
 /** @param {{selected: Found[], onChange(selected: Found[]): void, excluded?: (string | undefined)[]}} props */
@@ -80,7 +93,7 @@ export function PeoplePicker({ selected, onChange, excluded = [] }) {
                     <input type="checkbox" checked=${isSelected(person)} onChange=${() => toggle(person)} />
                 </label>
             `)}
-            ${offered.length === 0 && html`<${NobodyFound} isLoading=${isLoading} />`}
+            ${offered.length === 0 && html`<${NobodyFound} query=${query} isLoading=${isLoading} onTry=${setQuery} />`}
         </div>
         <div class="chips">
             ${selected.map((person) => html`
