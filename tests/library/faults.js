@@ -24,14 +24,12 @@ const pick = (list) => list[random(list.length || 1)];
 
 const clock = new Clock();
 const settings = { options: "federation.enabled = false", host: "erase_retracted = true", env: clock.env };
-const servers = members ? await startCluster(settings) : [await new Eider(settings).start()];
+const servers = members ? await startCluster(settings) : [await new Eider(settings).startSupervised()];
 const balancer = {
   get port() {
     return servers[randomRoute(servers.length)].port;
   },
 };
-// As under systemd. A member also exits by itself if a starved CPU costs it its lease.
-setInterval(() => servers.forEach((server) => server.process.isRunning() || server.launch()), 1000).unref();
 
 const accounts = await Promise.all(["anna", "bert", "carla"].map((name) => servers[0].addUser(name)));
 const groups = ["joined@conference.localhost", "subscribed@conference.localhost"];

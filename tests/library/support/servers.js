@@ -98,6 +98,12 @@ export class Eider {
     return this;
   }
 
+  /** As under systemd. A member also exits by itself if a starved CPU costs it its lease. */
+  startSupervised() {
+    setInterval(() => this.process.isRunning() || this.launch(), 1000).unref();
+    return this.start();
+  }
+
   async command(...words) {
     const running = run(this.words[0], [...this.words.slice(1), "--json", ...words]);
     running.child.stdin.on("error", () => {}).end(`${PASSWORD}\n`);
@@ -134,7 +140,7 @@ export async function startCluster({ options, ...others }) {
     const shared = `${options}
       storage = { engine = "postgres", dsn = "${DATABASE}" }
       cluster = { join_secret = "${"0123456789abcdef".repeat(2)}", address = "127.0.0.${11 + number}", settle_seconds = 2 }`;
-    members.push(await new Eider({ ...others, number, options: shared }).start());
+    members.push(await new Eider({ ...others, number, options: shared }).startSupervised());
   }
   await toleratesFailure(members);
   return members;
