@@ -7,10 +7,10 @@ use clap::Parser as _;
 use eider_tests::harness::is_long;
 use eider_tests::visibility::{Options, run};
 
-/// The first three lives have every theme between them.
+/// The first three lives take every kind of step between them.
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_sees_what_the_model_allows() -> Result<()> {
     let lives = if is_long() { "--lives=30" } else { "--lives=3" };
-    let arguments = ["visibility", "--seed=3", "--steps=39", lives];
+    let arguments = ["visibility", "--seed=9", "--steps=39", lives];
     run(Options::try_parse_from(arguments)?).await
 }
