@@ -321,11 +321,20 @@ impl ArchiveDatabases {
     pub fn accept_loss<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<u64>, Error>> {
         Box::pin(async move {
             let all = self.register().await?;
-            let Some(Registration { id, format, .. }) = all.into_iter().find(|r| r.name == name)
+            let Some(Registration {
+                id,
+                format,
+                is_used,
+                ..
+            }) = all.into_iter().find(|r| r.name == name)
             else {
                 return Ok(None);
             };
             let database = self.named(name)?;
+            if !is_used {
+                return Ok(Some(0));
+            }
+
             // The database may have been replaced by an empty one, whose tables are then created. The claim fails if the
             // servers of another main database use it.
             database.prepare(&id, Some(format)).await?;

@@ -361,7 +361,7 @@ async fn two_movers_can_be_interrupted_anywhere() {
 }
 
 /// Pauses a mover before its first insert for the first owner into `table`, and runs `meanwhile`, which must resume it by
-/// committing. Afterwards, the archive database must have none of that owner's messages or peers.
+/// committing. Afterwards, the archive database must have none of that owner's messages or words.
 async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(OtherClient)) {
     twins.configure(&[("a", "a")]);
     // No row is this old, so it only creates the tables.
@@ -382,10 +382,12 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
     };
     // No mover runs after this step, as if it had crashed.
     tokio::join!(twins.run_mover(10, GRACE, 1), paused);
-    for table in ["archive_block", "archive_block_peer"] {
-        let rows = format!("{table} WHERE owner = {owner}");
-        assert_eq!(twins.count("a", &rows), 0, "{table}");
-    }
+    let stored = stored::stored_rows(&twins.server, "a").await;
+    assert!(stored.iter().all(|row| row.owner != owner));
+    assert_eq!(
+        twins.count("a", &format!("archive_words WHERE owner = {owner}")),
+        0
+    );
 }
 
 async fn remove_first_owner(twins: &Twins) {
@@ -410,6 +412,7 @@ async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_paused_mover_leaves_no_rows_of_a_deleted_history() {
     let twins = Twins::start().await;
+    twins.create_with_rows("a").await;
     pause_mover(&twins, "archive_copy", async |pause: OtherClient| {
         twins.expire(0, None, Some(50)).await;
         twins.move_old_rows().await;

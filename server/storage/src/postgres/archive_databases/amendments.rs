@@ -150,6 +150,7 @@ impl Postgres {
         // The positions that the previous round found in the copy.
         let mut moved: Vec<i64> = Vec::new();
         loop {
+            let scanned_up_to = moved.last().copied().map(Position);
             let mut main = self.begin().await?;
             // `archive_amend` needs this lock, which keeps the owner's rows from being moved during the transaction.
             let lock = "SELECT 1 FROM archive_owner WHERE owner = $1 FOR KEY SHARE";
@@ -171,6 +172,7 @@ impl Postgres {
             drop(main);
             let filter = placement.restrict(&ArchiveFilter {
                 with: Some((old.to_owned(), None)),
+                after: scanned_up_to,
                 before: Some(Position(up_to.0.saturating_add(1))),
                 ..ArchiveFilter::default()
             });

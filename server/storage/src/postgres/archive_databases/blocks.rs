@@ -8,6 +8,7 @@ mod codec;
 mod copies;
 pub(super) mod damage;
 mod reads;
+mod repair;
 
 use sqlx::postgres::PgRow;
 
@@ -41,11 +42,18 @@ struct Block {
 
 impl Block {
     fn read(owner: AccountId, row: &PgRow) -> Result<Block, Error> {
+        let content = codec::decompress(get(row, 2)?);
+        if content.as_deref().is_some_and(codec::is_newer) {
+            return Err(Error::Unavailable(
+                "an archive database has blocks of a newer version of Eider".into(),
+            ));
+        }
+
         Ok(Block {
             owner,
             after_pos: get(row, 0)?,
             last_pos: get(row, 1)?,
-            content: codec::decompress(get(row, 2)?),
+            content,
         })
     }
 
@@ -61,7 +69,7 @@ impl Block {
     async fn entries(&self, damage: &DamageLog) -> Result<Vec<Entry<'_>>, Error> {
         match self.decode() {
             Some(entries) => Ok(entries),
-            None => Err(damage.report(self).await),
+            None => Err(damage.report(self.owner, self.after_pos).await),
         }
     }
 }

@@ -137,7 +137,7 @@ pub(super) async fn has_all_rows(
     let up_to = placement.moved_up_to.max(placement.deleted_up_to);
     let found = archive
         .copies()
-        .verified_checksum(placement.owner, placement.deleted_up_to, up_to)
+        .checksum(placement.owner, placement.deleted_up_to, up_to)
         .await?;
     Ok(placement.checksum.is_none_or(|expected| found == expected))
 }

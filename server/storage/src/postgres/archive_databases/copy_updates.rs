@@ -196,11 +196,14 @@ impl ArchiveMover<'_> {
         registration: &Registration,
     ) -> Result<(), Error> {
         // The first half selects copies to delete, and returns NULL as the third column. The second half selects waiting copies
-        // that lack an amendment, and returns its number. `since` is the start of a discard's grace time.
-        let sql = "(SELECT owner, assigned_at, NULL::bigint FROM archive_discard
-                   WHERE database = $1 AND NOT is_done AND since <= $2 ORDER BY since LIMIT $3)
+        // that lack an amendment, and returns its number. `since` is the start of a discard's grace time. A copy stays
+        // while the owner has a damaged block in another database, unless it is erased.
+        let sql = "(SELECT owner, assigned_at, NULL::bigint FROM archive_discard d
+                   WHERE database = $1 AND NOT is_done AND since <= $2 AND (since = 0 OR NOT EXISTS
+                   (SELECT FROM archive_damage x WHERE x.owner = d.owner AND x.database <> $1)) ORDER BY since LIMIT $3)
                    UNION ALL (SELECT owner, assigned_at, amendment FROM archive_discard
-                   WHERE database = $1 AND NOT is_done AND since > $2 AND amendment IS NOT NULL LIMIT $3)";
+                   WHERE database = $1 AND NOT is_done AND amendment IS NOT NULL
+                   AND (since > $2 OR owner IN (SELECT owner FROM archive_damage)) LIMIT $3)";
         let due = sqlx::query(sql)
             .bind(&registration.name)
             .bind(self.grace.cutoff())

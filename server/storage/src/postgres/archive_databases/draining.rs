@@ -141,6 +141,7 @@ impl ArchiveMover<'_> {
         if self.waits_for_grace(placement).await? {
             return Ok(());
         }
+        self.verify_content(placement, next).await?;
         let mut target = self
             .databases
             .named(&next.name)?
@@ -155,6 +156,20 @@ impl ArchiveMover<'_> {
         }
         let switch = "database = next_database, assigned_at = next_assigned_at, next_database = NULL, copied_up_to = moved_up_to";
         self.update_main(placement.update(switch)).await
+    }
+
+    /// Fails if a copy of the moved rows was damaged during the grace time. Each batch gets the whole deadline of a connection.
+    async fn verify_content(&self, placement: &Placement, copy: &Assignment) -> Result<(), Error> {
+        let database = self.databases.named(&copy.name)?;
+        let mut next = Some(placement.deleted_up_to);
+        while let Some(after) = next {
+            let mut archive = database.for_mover(&copy.id).await?;
+            next = archive
+                .copies()
+                .verify_next(placement.owner, after, placement.moved_up_to)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Clears the checksum that the current database caches for its copy, so that the next check reads all of its rows. If the

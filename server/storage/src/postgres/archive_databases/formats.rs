@@ -83,14 +83,14 @@ pub(super) trait Copies: ArchiveReader {
     /// The checksum of the positions in a range.
     async fn checksum(&mut self, owner: AccountId, after: i64, up_to: i64) -> Result<i64, Error>;
 
-    /// Like `checksum`, but also fails if the format can tell that a row is damaged.
-    async fn verified_checksum(
+    /// Fails if the format can tell that the first rows of a range are damaged. Returns the position after which to continue.
+    async fn verify_next(
         &mut self,
-        owner: AccountId,
-        after: i64,
-        up_to: i64,
-    ) -> Result<i64, Error> {
-        self.checksum(owner, after, up_to).await
+        _owner: AccountId,
+        _after: i64,
+        _up_to: i64,
+    ) -> Result<Option<i64>, Error> {
+        Ok(None)
     }
 
     /// The number of rows of all owners.

@@ -42,6 +42,8 @@ struct SweepTrigger {
     reconciled_at: i64,
     /// When an account's room messages were last erased.
     erased_at: i64,
+    /// A sweep cannot finish the erasures in a room with a damaged block.
+    has_damage: bool,
     /// Rows older than this are moved. It changes daily, which causes a daily sweep. That sweep finds the effects of a restore
     /// that undid only an interrupted step. The generation does not reveal such a restore, because it changes at the end of a
     /// step.
@@ -142,6 +144,7 @@ impl ArchiveMover<'_> {
         let trigger = Some(SweepTrigger {
             reconciled_at: registration.reconciled_at,
             erased_at,
+            has_damage: registration.has_damage,
             before: self.move_before,
         });
         let sweep = self.sweeps.entry(registration.name.clone()).or_default();

@@ -20,6 +20,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
+use super::blocks::damage::BlockKey;
 use super::copy_updates::Grace;
 use super::database::{DAMAGED, unusable};
 use super::placement::{CHANGED, Placement};
@@ -72,6 +73,8 @@ pub struct ArchiveMover<'a> {
     pub(super) deletion_due: Option<i64>,
     /// For each database, the progress of its sweep, which looks for copies that the main database does not expect.
     pub(super) sweeps: HashMap<String, Sweep>,
+    /// For each damaged database, the last block that was examined for more damage, or `None` if all were.
+    pub(super) scrubs: HashMap<String, Option<BlockKey>>,
     /// The result of the current step so far.
     pub(super) result: MoveStep,
 }
@@ -92,6 +95,7 @@ impl<'a> ArchiveMover<'a> {
             grace: Grace::default(),
             deletion_due: None,
             sweeps: HashMap::new(),
+            scrubs: HashMap::new(),
             result: MoveStep::default(),
         }
     }
@@ -156,6 +160,8 @@ impl<'a> ArchiveMover<'a> {
                     now: get(&times, 0)?,
                     reconciled_at: registration.reconciled_at,
                 };
+                let scrubbed = self.scrub(registration).await;
+                self.note_outcome(scrubbed);
                 let swept = self.sweep(registration, erased_at).await;
                 self.note_outcome(swept);
                 let discarded = self.process_discards(registration).await;
@@ -175,10 +181,12 @@ impl<'a> ArchiveMover<'a> {
         })
     }
 
+    fn is_readable_by_all(&self, registration: &Registration) -> bool {
+        registration.format == ArchiveFormat::Rows || self.format == Some(ArchiveFormat::Blocks)
+    }
+
     fn may_fill(&self, registration: &Registration) -> bool {
-        let is_readable = registration.format == ArchiveFormat::Rows
-            || self.format == Some(ArchiveFormat::Blocks);
-        is_readable
+        self.is_readable_by_all(registration)
             && !self.withheld.contains(&registration.name)
             && !registration.is_draining
             && !registration.needs_repair()
@@ -355,6 +363,9 @@ impl<'a> ArchiveMover<'a> {
         } else if registration.needs_repair() {
             // The database lacks rows of another owner, or is damaged. The originals stay, because the operator may still
             // replace it with a better backup.
+            self.postpone(placement).await
+        } else if !self.is_readable_by_all(registration) {
+            // An older member has started just before the first owner was assigned.
             self.postpone(placement).await
         } else {
             // Copy the next reserved rows, or delete their originals if all are copied.

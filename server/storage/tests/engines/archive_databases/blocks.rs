@@ -173,3 +173,77 @@ async fn a_rewrite_that_reads_back_wrong_keeps_the_old_block() {
     }
     assert!(pages[0] == pages[1]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn accepting_a_loss_keeps_what_can_be_saved() {
+    let twins = Twins::start().await;
+    let sql = |database, sql: &str| twins.server.sql(database, sql).unwrap();
+    twins.configure(&[("a", "a")]);
+    twins.move_old_rows().await;
+
+    // The source of a drain is damaged. The mover finds the blocks that nobody has read.
+    twins.configure(&[("a", "a"), ("b", "b")]);
+    twins.databases().set_draining("a", true).await.unwrap();
+    twins.run_mover(10, GRACE, 100).await;
+    flip_bit(&twins, "a", 100);
+    flip_bit(&twins, "a", 400);
+    assert!(positions_after(&twins, 0).await.is_err());
+    twins.run_mover(10, GRACE, 100).await;
+    assert_eq!(twins.count("main", "archive_damage"), 2);
+    twins.retract(0, 100).await;
+    assert_eq!(twins.databases().accept_loss("a").await, Ok(Some(0)));
+
+    // The target is damaged after the switch, so the old copy outlasts its grace time.
+    sql("main", "UPDATE archive_placement SET copied_at = 1");
+    twins.run_mover(10, GRACE, 100).await;
+    flip_bit(&twins, "b", 200);
+    assert!(positions_after(&twins, 0).await.is_err());
+    twins.move_old_rows().await;
+    assert_eq!(twins.rows_in("a"), 600);
+    assert_eq!(twins.databases().accept_loss("b").await, Ok(Some(0)));
+    twins.move_old_rows().await;
+    assert_eq!(twins.rows_in("a"), 0);
+
+    let first = format!("owner = {} AND after_pos = 0", twins.postgres.owners[0]);
+    sql(
+        "b",
+        &format!("UPDATE archive_block SET last_pos = 1 WHERE {first}"),
+    );
+    assert!(positions_after(&twins, 0).await.is_err());
+    assert_eq!(twins.databases().accept_loss("b").await, Ok(Some(0)));
+    twins.assert_reads_agree().await;
+
+    // This is an intact frame whose content is the version 2.
+    let newer = "decode('28b52ffd200109000002', 'hex')";
+    sql(
+        "b",
+        &format!("UPDATE archive_block SET data = {newer} WHERE {first}"),
+    );
+    let refusal = positions_after(&twins, 0).await.unwrap_err();
+    assert!(refusal.to_string().contains("newer version"), "{refusal}");
+    assert_eq!(twins.count("main", "archive_damage"), 0);
+
+    // PostgreSQL itself cannot read a block whose TOAST chunks are lost.
+    sql(
+        "b",
+        &format!("UPDATE archive_block SET data = repeat('x', 5000)::bytea WHERE {first}"),
+    );
+    let toast = sql(
+        "b",
+        "SELECT reltoastrelid::regclass FROM pg_class WHERE relname = 'archive_block'",
+    );
+    let lose = format!(
+        "CREATE EXTENSION pg_surgery; SELECT heap_force_kill('{toast}', ARRAY(SELECT ctid FROM {toast}))"
+    );
+    sql("b", &lose);
+    assert!(positions_after(&twins, 0).await.is_err());
+    assert!(
+        twins.databases().check().await.unwrap()[1]
+            .problem
+            .as_ref()
+            .unwrap()
+            .contains("damaged block")
+    );
+    assert_eq!(twins.databases().accept_loss("b").await, Ok(Some(1)));
+    assert!(positions_after(&twins, 0).await.unwrap().len() > 680);
+}

@@ -51,7 +51,19 @@ fn decode(database: &'static str, data: &[u8], rows: &mut Vec<StoredRow>) {
     }
 }
 
-/// All rows in order. Fails if blocks overlap, or if their list of peers has too many or too few addresses.
+/// The positions that have word hashes.
+fn indexed(mut hashes: &[u8], mut pos: i64) -> Vec<i64> {
+    let mut positions = Vec::new();
+    while !hashes.is_empty() {
+        pos += number(&mut hashes) as i64;
+        positions.push(pos);
+        let words = number(&mut hashes);
+        hashes = &hashes[2 * words..];
+    }
+    positions
+}
+
+/// All rows in order. Fails if blocks overlap, or if their peers or word hashes do not match the rows.
 pub async fn stored_rows(server: &Postgres, database: &'static str) -> Vec<StoredRow> {
     let mut connection = PgConnection::connect(&server.url(database)).await.unwrap();
     let mut all =
@@ -73,8 +85,18 @@ pub async fn stored_rows(server: &Postgres, database: &'static str) -> Vec<Store
         return rows;
     }
 
-    for block in all("SELECT data FROM archive_block ORDER BY owner, after_pos").await {
+    for block in
+        all("SELECT data, word_hashes, after_pos FROM archive_block ORDER BY owner, after_pos")
+            .await
+    {
+        let start = rows.len();
         decode(database, block.get(0), &mut rows);
+        let with_text = rows[start..].iter().filter(|row| row.has_text);
+        assert!(
+            with_text
+                .map(|row| row.pos)
+                .eq(indexed(block.get(1), block.get(2)))
+        );
     }
     assert!(rows.is_sorted_by(|a, b| (a.owner, a.pos) < (b.owner, b.pos)));
 

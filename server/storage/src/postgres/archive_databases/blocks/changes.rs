@@ -86,7 +86,7 @@ impl Blocks {
             .bind(owner.0)
             .bind(after)
             .bind(up_to);
-        let rows = self.pooled.all(statement).await?;
+        let rows = self.fetch(owner, statement).await?;
         rows.iter().map(|row| Block::read(owner, row)).collect()
     }
 
@@ -115,7 +115,7 @@ impl Blocks {
             block
                 .content
                 .as_ref()
-                .is_some_and(|content| content.len() >= OPEN_BYTES)
+                .is_none_or(|content| content.len() >= OPEN_BYTES)
         };
         old.retain(|block| block.last_pos >= first.pos || !is_closed(block));
 

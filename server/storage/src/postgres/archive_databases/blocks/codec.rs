@@ -138,6 +138,11 @@ pub(super) fn decompress(data: &[u8]) -> Option<Vec<u8>> {
     DECOMPRESSOR.with_borrow_mut(|decompressor| decompressor.decompress(data, size).ok())
 }
 
+/// Whether a later release has written this content. It must not be taken for damage, which an operator may delete.
+pub(super) fn is_newer(mut content: &[u8]) -> bool {
+    take_number(&mut content) > Some(VERSION)
+}
+
 /// Returns `None` if the content is damaged, or is another owner's.
 pub(super) fn decode(owner: AccountId, mut content: &[u8]) -> Option<Vec<Entry<'_>>> {
     let input = &mut content;

@@ -6,7 +6,6 @@ use async_trait::async_trait;
 
 use super::Blocks;
 use super::codec::Entry;
-use crate::postgres::archive_databases::copy_state::checksum;
 use crate::postgres::archive_databases::formats::{Amendment, Copies};
 use crate::postgres::archive_databases::rows::{BATCH_BYTES, BATCH_ROWS, Row};
 use crate::postgres::archive_reader::ArchiveReader;
@@ -79,7 +78,8 @@ impl Copies for Blocks {
         up_to: i64,
         skipped: i64,
     ) -> Result<Option<i64>, Error> {
-        let skipped = skipped.saturating_add(self.totals(owner, up_to, i64::MAX).await?.rows);
+        let skipped =
+            skipped.saturating_add(self.totals(owner, up_to, i64::MAX, i64::MAX).await?.rows);
         // Finds the row's block, and the row's number from the start of that block.
         let sql = "SELECT after_pos, total - $2 FROM (SELECT after_pos, sum(row_count) OVER
                    (ORDER BY after_pos DESC ROWS UNBOUNDED PRECEDING) AS total FROM archive_block WHERE owner = $1) b
@@ -100,23 +100,17 @@ impl Copies for Blocks {
     }
 
     async fn checksum(&mut self, owner: AccountId, after: i64, up_to: i64) -> Result<i64, Error> {
-        Ok(self.totals(owner, after, up_to).await?.checksum)
+        Ok(self.totals(owner, after, up_to, i64::MAX).await?.checksum)
     }
 
-    async fn verified_checksum(
+    async fn verify_next(
         &mut self,
         owner: AccountId,
         after: i64,
         up_to: i64,
-    ) -> Result<i64, Error> {
-        let mut sum = 0;
-        let mut add = |entry: Entry<'_>| {
-            sum += checksum(std::iter::once(entry.pos));
-            ControlFlow::Continue(())
-        };
-        let scan = Scan::range(owner, after, up_to, Direction::Forward, i64::MAX);
-        self.visit(&scan, &mut add).await?;
-        Ok(sum)
+    ) -> Result<Option<i64>, Error> {
+        let scan = Scan::range(owner, after, up_to, Direction::Forward, 20 * BATCH_ROWS);
+        Ok(self.keys(&scan).await?.pop().map(|(pos, _)| pos.0))
     }
 
     async fn row_total(&mut self) -> Result<i64, Error> {
@@ -174,6 +168,10 @@ impl Copies for Blocks {
             entries.retain(|entry| entry.pos <= after || entry.pos > up_to);
         })
         .await?;
+        // An operator may have deleted blocks by hand, and left their peers behind.
+        if up_to == i64::MAX {
+            self.forget_peers(owner, after, up_to, &[]).await?;
+        }
         Ok(false)
     }
 }

@@ -1,21 +1,50 @@
-//! Blocks that cannot be decoded. Whoever reads one records it in the main database's `archive_damage`, so that all members
-//! report it. It stays until it is repaired, its rows are deleted, or the operator accepts the loss.
+//! Finds blocks that cannot be decoded. Whoever reads one records it in the main database's `archive_damage`, so that all members
+//! report it. The mover then *scrubs* that database: it examines all other blocks.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use sqlx::AssertSqlSafe;
+use sqlx::postgres::PgRow;
 
 use super::{Block, Blocks, COLUMNS};
-use crate::postgres::archive_databases::ArchiveDatabases;
-use crate::postgres::archive_databases::database::{self, DAMAGED, Database, unusable};
+use crate::postgres::archive_databases::database::{DAMAGED, Database, unusable};
 use crate::postgres::archive_databases::formats::ArchiveConnection;
+use crate::postgres::archive_databases::{ArchiveDatabases, ArchiveMover, Registration};
 use crate::postgres::get;
-use crate::postgres::pool::Pool;
+use crate::postgres::pool::{Pool, Statement};
 use crate::{AccountId, Error};
 
 /// The blocks that one step examines.
-const STEP_BLOCKS: i64 = 64;
+const STEP_BLOCKS: i64 = 256;
+/// The recorded `after_pos` while it is unknown which of an owner's blocks is damaged.
+const UNLOCATED: i64 = -1;
+
+#[derive(Clone, Copy)]
+pub(in crate::postgres) struct BlockKey {
+    pub(super) owner: AccountId,
+    pub(super) after_pos: i64,
+}
+
+impl BlockKey {
+    const START: BlockKey = BlockKey {
+        owner: AccountId(0),
+        after_pos: UNLOCATED,
+    };
+
+    fn read(row: &PgRow) -> Result<BlockKey, Error> {
+        Ok(BlockKey {
+            owner: AccountId(get(row, 0)?),
+            after_pos: get(row, 1)?,
+        })
+    }
+
+    /// A statement with this key as `$1` and `$2`.
+    pub(super) fn statement(self, sql: &str) -> Statement<'static> {
+        sqlx::query(AssertSqlSafe(sql.to_owned()))
+            .bind(self.owner.0)
+            .bind(self.after_pos)
+    }
+}
 
 /// Records the damaged blocks of one archive database.
 #[derive(Clone)]
@@ -25,105 +54,116 @@ pub(in crate::postgres) struct DamageLog {
 }
 
 impl DamageLog {
-    /// Returns the error for the block's reader.
-    pub(super) async fn report(&self, block: &Block) -> Error {
-        let sql = "INSERT INTO archive_damage VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
-        let record = sqlx::query(sql)
-            .bind(&self.database)
-            .bind(block.owner.0)
-            .bind(block.after_pos);
-        // If this fails, the next read tries again.
-        if let Ok(mut main) = self.main.acquire().await
-            && main.write_counted(record).await == Ok(1)
-        {
+    async fn record(&self, key: BlockKey) -> Result<(), Error> {
+        // An owner that has a record is not searched again for each failed read.
+        let sql = "INSERT INTO archive_damage SELECT $3, $1, $2
+                   WHERE $2 <> $4 OR NOT EXISTS (SELECT FROM archive_damage WHERE database = $3 AND owner = $1)
+                   ON CONFLICT DO NOTHING";
+        let record = key.statement(sql).bind(&self.database).bind(UNLOCATED);
+        if self.main.acquire().await?.write_counted(record).await? > 0 {
             tracing::warn!(
-                name = %self.database, archive = block.owner.0, after = block.after_pos, last = block.last_pos,
+                name = %self.database, archive = key.owner.0, after = key.after_pos,
                 "an archive database has a damaged block of messages"
             );
         }
+        Ok(())
+    }
+
+    /// Returns the error for the block's reader.
+    pub(super) async fn report(&self, owner: AccountId, after_pos: i64) -> Error {
+        // If this fails, the next read tries again.
+        let _ = self.record(BlockKey { owner, after_pos }).await;
         unusable(&self.database, DAMAGED)
     }
 }
 
-/// The positions above `after` and up to `last`.
-struct Bounds {
-    after: i64,
-    last: i64,
-}
-
 impl Blocks {
-    /// Returns the bounds of a block if it exists and is damaged.
-    async fn damage_at(
+    /// Runs a statement that reads the `data` of an owner's blocks. PostgreSQL may notice damage first, without naming the block.
+    pub(super) async fn fetch(
         &mut self,
         owner: AccountId,
-        after_pos: i64,
-    ) -> Result<Option<Bounds>, Error> {
-        let sql =
-            format!("SELECT {COLUMNS} FROM archive_block WHERE owner = $1 AND after_pos = $2");
-        let statement = sqlx::query(AssertSqlSafe(sql))
-            .bind(owner.0)
-            .bind(after_pos);
-        let Some(row) = self.pooled.optional(statement).await? else {
-            return Ok(None);
-        };
-        let block = Block::read(owner, &row)?;
-        Ok(block.decode().is_none().then_some(Bounds {
-            after: block.after_pos,
-            last: block.last_pos,
-        }))
+        statement: Statement<'_>,
+    ) -> Result<Vec<PgRow>, Error> {
+        match self.pooled.all(statement).await {
+            Err(Error::Corrupt(_)) => Err(self.damage.report(owner, UNLOCATED).await),
+            rows => rows,
+        }
     }
 
-    /// Deletes a block if it is still damaged, in the caller's transaction.
-    async fn drop_if_damaged(
-        &mut self,
-        owner: AccountId,
-        after_pos: i64,
-    ) -> Result<Option<Bounds>, Error> {
-        // Locks the copy. Without its cached checksum, readers notice the gap even if the process dies before it has updated the
-        // placement.
-        let sql = "UPDATE archive_copy SET checksum = 0, checked_after = 0, checked_up_to = 0 WHERE owner = $1";
-        self.pooled.execute(sqlx::query(sql).bind(owner.0)).await?;
-        let Some(lost) = self.damage_at(owner, after_pos).await? else {
-            return Ok(None);
+    /// Returns a block if it exists and is damaged. The caller must not be in a transaction, which this could abort.
+    pub(super) async fn damaged(&mut self, key: BlockKey) -> Result<Option<Block>, Error> {
+        let select = |columns: &str| {
+            key.statement(&format!(
+                "SELECT {columns} FROM archive_block WHERE owner = $1 AND after_pos = $2"
+            ))
         };
-
-        let sql = "DELETE FROM archive_block WHERE owner = $1 AND after_pos = $2";
-        self.pooled
-            .execute(sqlx::query(sql).bind(owner.0).bind(after_pos))
-            .await?;
-        self.forget_peers(owner, lost.after, lost.last, &[]).await?;
-        Ok(Some(lost))
+        let row = match self.pooled.optional(select(COLUMNS)).await {
+            Err(Error::Corrupt(_)) => {
+                self.pooled
+                    .optional(select("after_pos, last_pos, ''::bytea"))
+                    .await?
+            }
+            row => row?,
+        };
+        let block = row.map(|row| Block::read(key.owner, &row)).transpose()?;
+        Ok(block.filter(|block| block.decode().is_none()))
     }
 }
 
-/// A row of `archive_damage`.
-struct Record {
-    owner: AccountId,
-    after_pos: i64,
+/// Examines the next blocks after `after`. Returns the last of them.
+async fn scrub_next(
+    database: &Database,
+    id: &str,
+    after: BlockKey,
+) -> Result<Option<BlockKey>, Error> {
+    let ArchiveConnection::Blocks(mut blocks) = database.for_mover(id).await? else {
+        return Ok(None);
+    };
+    let sql = "SELECT owner, after_pos FROM archive_block WHERE (owner, after_pos) > ($1, $2) ORDER BY 1, 2 LIMIT $3";
+    let keys = blocks
+        .pooled
+        .all(after.statement(sql).bind(STEP_BLOCKS))
+        .await?;
+
+    for row in &keys {
+        let key = BlockKey::read(row)?;
+        if blocks.damaged(key).await?.is_some() {
+            blocks.damage.record(key).await?;
+        }
+    }
+    keys.last().map(BlockKey::read).transpose()
 }
 
 impl ArchiveDatabases {
-    async fn damage_records(&self, name: &str) -> Result<Vec<Record>, Error> {
-        let sql = "SELECT owner, after_pos FROM archive_damage WHERE database = $1 ORDER BY owner, after_pos LIMIT $2";
+    /// The next recorded blocks. Unlocated ones come first.
+    pub(super) async fn damage_records(&self, name: &str) -> Result<Vec<BlockKey>, Error> {
+        let sql = "SELECT owner, after_pos FROM archive_damage WHERE database = $1 ORDER BY after_pos LIMIT $2";
         let statement = sqlx::query(sql).bind(name).bind(STEP_BLOCKS);
         let rows = self.login.acquire().await?.all(statement).await?;
-        let record = |row| {
-            Ok(Record {
-                owner: AccountId(get(row, 0)?),
-                after_pos: get(row, 1)?,
-            })
-        };
-        rows.iter().map(record).collect()
+        rows.iter().map(BlockKey::read).collect()
     }
 
-    async fn forget_damage(&self, name: &str, record: &Record) -> Result<(), Error> {
+    pub(super) async fn forget_damage(&self, name: &str, key: BlockKey) -> Result<(), Error> {
         let sql =
-            "DELETE FROM archive_damage WHERE database = $1 AND owner = $2 AND after_pos = $3";
-        let statement = sqlx::query(sql)
-            .bind(name)
-            .bind(record.owner.0)
-            .bind(record.after_pos);
-        self.login.acquire().await?.write(statement).await.map(drop)
+            "DELETE FROM archive_damage WHERE owner = $1 AND after_pos = $2 AND database = $3";
+        let mut main = self.login.acquire().await?;
+        main.write(key.statement(sql).bind(name)).await.map(drop)
+    }
+
+    /// Replaces unlocated records with those of the owners' damaged blocks.
+    pub(super) async fn locate_damage(&self, database: &Database, id: &str) -> Result<(), Error> {
+        let mut records = self.damage_records(&database.name).await?;
+        records.retain(|key| key.after_pos == UNLOCATED);
+        for record in records {
+            let mut next = Some(record);
+            while let Some(after) = next
+                && after.owner == record.owner
+            {
+                next = scrub_next(database, id, after).await?;
+            }
+            self.forget_damage(&database.name, record).await?;
+        }
+        Ok(())
     }
 
     /// Reads recorded blocks again, and forgets those that are repaired or gone. Returns whether any may be left.
@@ -134,49 +174,43 @@ impl ArchiveDatabases {
     ) -> Result<bool, Error> {
         let records = self.damage_records(&database.name).await?;
         let mut archive = database.for_reads(id).await?;
-        for record in &records {
+        for &key in &records {
             if let ArchiveConnection::Blocks(blocks) = &mut archive
-                && blocks
-                    .damage_at(record.owner, record.after_pos)
-                    .await?
-                    .is_some()
+                && (key.after_pos == UNLOCATED || blocks.damaged(key).await?.is_some())
             {
                 return Ok(true);
             }
-            self.forget_damage(&database.name, record).await?;
+            self.forget_damage(&database.name, key).await?;
         }
         Ok(records.len() as i64 == STEP_BLOCKS)
     }
+}
 
-    /// Deletes the recorded blocks that are still damaged, and returns the owners that have lost moved rows. The mover copies
-    /// rows again that still have originals.
-    pub(in crate::postgres::archive_databases) async fn drop_damaged(
-        &self,
-        database: &Database,
-        id: &str,
-    ) -> Result<BTreeSet<i64>, Error> {
-        let mut affected = BTreeSet::new();
-        while let Some(record) = self.damage_records(&database.name).await?.pop() {
-            let ArchiveConnection::Blocks(mut blocks) = database.for_mover(id).await? else {
-                break;
-            };
-            database::begin(&mut blocks.pooled).await?;
-            let dropped = blocks.drop_if_damaged(record.owner, record.after_pos).await;
-
-            if let Some(lost) = blocks.pooled.end(dropped).await? {
-                let sql = "UPDATE archive_placement SET checksum = NULL, version = version + 1
-                           WHERE owner = $1 AND database = $2 AND least(moved_up_to, $4) > greatest(deleted_up_to, $3) RETURNING 1";
-                let accept = sqlx::query(sql).bind(record.owner.0).bind(&database.name);
-                if !self
-                    .run_on_main(accept.bind(lost.after).bind(lost.last))
-                    .await?
-                    .is_empty()
-                {
-                    affected.insert(record.owner.0);
-                }
-            }
-            self.forget_damage(&database.name, &record).await?;
+impl ArchiveMover<'_> {
+    /// Examines the next blocks of a database that is known to have a damaged one.
+    pub(in crate::postgres::archive_databases) async fn scrub(
+        &mut self,
+        registration: &Registration,
+    ) -> Result<(), Error> {
+        let Registration { name, id, .. } = registration;
+        if !registration.has_damage {
+            self.scrubs.remove(name);
+            return Ok(());
         }
-        Ok(affected)
+        let database = self.databases.named(name)?;
+        self.databases.locate_damage(&database, id).await?;
+
+        let next = self
+            .scrubs
+            .entry(name.clone())
+            .or_insert(Some(BlockKey::START));
+        if let Some(after) = *next {
+            *next = scrub_next(&database, id, after).await?;
+            self.result.more = true;
+            if next.is_none() {
+                tracing::warn!(%name, "all blocks of a damaged archive database have been examined");
+            }
+        }
+        Ok(())
     }
 }

@@ -155,7 +155,7 @@ impl Blocks {
         let mut passed_blocks = 0;
         while !cursor.is_exhausted() {
             let step = expected_blocks.min(STEP_BLOCKS_MAX - 1) + 1;
-            let blocks = self.pooled.all(cursor.statement(step)).await?;
+            let blocks = self.fetch(scan.owner, cursor.statement(step)).await?;
             let mut is_last_step = (blocks.len() as i64) < step;
             for stored in &blocks {
                 if get::<Option<&[u8]>>(stored, 2)?.is_none() {
@@ -189,26 +189,32 @@ impl Blocks {
         Ok(())
     }
 
-    /// Sums the rows above `after` and up to `up_to`. Only the blocks that cross those bounds are decoded.
+    /// Sums the rows above `after` and up to `up_to`, but may stop once it has `limit`. Only the blocks that cross those bounds
+    /// are decoded.
     pub(super) async fn totals(
         &mut self,
         owner: AccountId,
         after: i64,
         up_to: i64,
+        limit: i64,
     ) -> Result<Totals, Error> {
         let sql = format!(
-            "SELECT {COLUMNS}, 0::bigint, 0::bigint FROM archive_block WHERE {} AND (after_pos < $2 OR last_pos > $3)
+            "SELECT {COLUMNS}, 0::bigint, 0::bigint FROM archive_block WHERE {}
+             UNION ALL SELECT {COLUMNS}, 0, 0 FROM archive_block WHERE {} AND after_pos >= $2
              UNION ALL SELECT 0, 0, NULL, coalesce(sum(row_count), 0), coalesce(sum(position_sum), 0)::bigint
-             FROM archive_block WHERE owner = $1 AND after_pos >= $2 AND after_pos < $3 AND last_pos <= $3",
-            overlapping("$2", "$3")
+             FROM (SELECT * FROM archive_block WHERE owner = $1 AND after_pos >= $2 AND after_pos < $3 AND last_pos <= $3
+             LIMIT $4) whole",
+            overlapping("$2", "$2"),
+            overlapping("$3", "$3")
         );
         let statement = sqlx::query(AssertSqlSafe(sql))
             .bind(owner.0)
             .bind(after)
-            .bind(up_to);
+            .bind(up_to)
+            .bind(limit);
 
         let mut totals = Totals::default();
-        for row in self.pooled.all(statement).await? {
+        for row in self.fetch(owner, statement).await? {
             totals.rows += get::<i64>(&row, 3)?;
             totals.checksum += get::<i64>(&row, 4)?;
             if get::<Option<&[u8]>>(&row, 2)?.is_some() {
@@ -288,7 +294,12 @@ impl ArchiveReader for Blocks {
             return Ok(self.keys(scan).await?.len() as u64);
         }
         let totals = self
-            .totals(scan.owner, scan.low, scan.high.saturating_sub(1))
+            .totals(
+                scan.owner,
+                scan.low,
+                scan.high.saturating_sub(1),
+                scan.limit,
+            )
             .await?;
         Ok(totals.rows.min(scan.limit) as u64)
     }

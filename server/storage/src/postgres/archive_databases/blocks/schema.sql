@@ -16,6 +16,9 @@ CREATE TABLE archive_block (
     PRIMARY KEY (owner, after_pos)
 );
 
+-- Each move leaves dead blocks, which would by default grow to a fifth of the table.
+ALTER TABLE archive_block SET (autovacuum_vacuum_scale_factor = 0.02, toast.autovacuum_vacuum_scale_factor = 0.02);
+
 -- TOAST fills its pages well, and keeps `data` out of the way of scans for hashes.
 ALTER TABLE archive_block ALTER data SET STORAGE EXTERNAL, ALTER peer_hashes SET STORAGE MAIN, ALTER word_hashes SET STORAGE MAIN;
 

@@ -257,7 +257,9 @@ impl World {
             for &index in &live_archives {
                 let number = self.next_number();
                 let new = Message {
-                    text: format!("hello m{number}"),
+                    // The padding spreads an archive over several blocks.
+                    text: format!("hello m{number}")
+                        + &".".repeat([0, 0, 3_000, 5_000][number as usize % 4]),
                     sender: senders[turn % senders.len()].clone(),
                     is_retracted: false,
                     is_deleted: false,
