@@ -78,11 +78,10 @@ async fn record(hook: &mut Webhook, file: &str) -> Result<()> {
 }
 
 /// Version 0.3 sent `room_join` requests with nulls, which filters for 0.2 refused. An owner's own form now causes none, and an
-/// invitation has both values.
+/// invitation has an address.
 fn without_nulls_of_0_3(mut released: Value) -> Option<Value> {
     if released["type"] == "filter.room_join" && released["data"]["nick"].is_null() {
         released["data"].get("by")?;
-        released["data"]["nick"] = "bert".into();
         released["data"]["address"] = "<address>".into();
     }
     Some(released)

@@ -183,16 +183,10 @@ impl Hooks {
             {
                 // The user whom the sender adds or invites. `None` if the sender itself enters.
                 let added = jid.filter(|jid| jid.as_str() != from.bare_str());
-                let entrant = added.as_ref().unwrap_or(from);
-                // Version 0.2 asked only about joins, so its filters expect a nickname. Most clients join under the user name.
-                let user_name = entrant.localpart().unwrap_or(entrant.domain());
-                let is_join = stanza.kind() == Kind::Presence;
-                let nick = nick.or_else(|| (!is_join).then(|| user_name.to_owned()));
-
                 // The stanza is left out, because it can contain the room's password.
                 question.add(shared, HookFilter::RoomJoin, &hosts, |hook| {
                     json!(RoomJoinFilterData {
-                        from: entrant.to_string(),
+                        from: added.as_ref().unwrap_or(from).to_string(),
                         by: added.as_ref().map(|_| from.to_string()),
                         room: to.bare_str().to_owned(),
                         nick: nick.clone(),

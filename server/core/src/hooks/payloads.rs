@@ -152,7 +152,7 @@ pub struct RoomJoinFilterData {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
     pub room: String,
-    /// The user name of `from` if the request needs no nickname, as in an invitation. Null for a join that lacks one.
+    /// Null if the request names none, as in an invitation.
     pub nick: Option<String>,
     /// The IP address of the requester, if that is a local client on one of the hook's hosts.
     pub address: Option<String>,
