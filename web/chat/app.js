@@ -13,6 +13,7 @@ import { route } from './state/route.js';
 import { client, session, summaryOf, useWhenOnline } from './state/session.js';
 import { texts } from './texts/texts.js';
 import { classes, Placeholder, Spinner } from './ui/basics.js';
+import { doubtConnection } from './ui/connection.js';
 import { Overlays } from './ui/overlays.js';
 import { html, useErrorBoundary, useLayoutEffect, useRef } from './vendor/preact.js';
 
@@ -44,7 +45,7 @@ function Messenger() {
     useWhenOnline(loadInvitationRight);
     useWhenOnline(subscribeToPush);
     useEvent(window, 'online', client().reconnect);
-    useEvent(window, 'offline', client().reconnect);
+    useEvent(window, 'offline', doubtConnection);
     useEvent(document, 'visibilitychange', () => document.hidden || client().reconnect());
     useEvent(window, 'beforeunload', (event) => {
         if (!session.get()?.isTrusted && client().unsent.get().length > 0) event.preventDefault();

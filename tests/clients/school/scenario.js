@@ -140,7 +140,7 @@ await step("a moderator removes an edited message, of which no version is left, 
   const moderator = await login(env.EIDER_JULIET);
   await moderator.press("New chat", "Join a group");
   await moderator.fill("Address of the group", room);
-  await moderator.press("Join", "Chat options", "Group info", "Options for 王小明", "Mute in this group");
+  await moderator.press("Join", "Chat options", "Group info", "Options for 王小明", "Stop from writing");
   await moderator.sees(items("Members"), "王小明", "Muted");
   await bob.say(room, "Unfair", "groupchat");
   await bob.client.stanza("the refusal", ({ attrs }) => attrs.id === "Unfair" && attrs.type === "error");

@@ -171,7 +171,7 @@ await step("she can join his group only while it is public, and is told when she
   await juliet.press("Join");
 
   await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
-  await romeo.press("Mute in this group");
+  await romeo.press("Stop from writing");
   await juliet.sees("[role=status]", "only when an admin allows it");
   await romeo.press("Make group private", "Make group private");
   await juliet.sees("[role=status]", "no longer in this group");
@@ -180,9 +180,25 @@ await step("she can join his group only while it is public, and is told when she
 });
 await step("a username that the search does not know is offered as an address", async () => {
   await romeo.press("New chat");
-  await romeo.fill("Name or full address", "Rosaline");
+  await romeo.fill("Name or username", "Rosaline");
   await romeo.press(`Try rosaline@${env.EIDER_HOST}`);
   await romeo.sees("h2 button", `rosaline@${env.EIDER_HOST}`);
+});
+await step("Enter opens the first search result", async () => {
+  await romeo.fill("Search", env.EIDER_JULIET);
+  await romeo.control("Clear");
+  await romeo.page.keyboard.press("Enter");
+  await romeo.reads("Hello");
+});
+await step("the browser's word that it is offline counts until the server answers", async () => {
+  const shown = await romeo.page.evaluate(async () => {
+    dispatchEvent(new Event("offline"));
+    // The page redraws in a microtask, before any answer can arrive.
+    await Promise.resolve();
+    return document.body.textContent;
+  });
+  assert.match(shown, /No connection/);
+  await romeo.lacks("[role=status]", "No connection");
 });
 await step("she blocks him, and deletes the chat", async () => {
   await romeo.press("New chat", env.EIDER_JULIET);

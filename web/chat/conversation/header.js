@@ -11,7 +11,8 @@ import { isSelf, memberName, membersOf } from '../state/members.js';
 import { closeChat } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
-import { IconButton } from '../ui/basics.js';
+import { Icon, IconButton } from '../ui/basics.js';
+import { useIsOffline } from '../ui/connection.js';
 import { MenuButton, showMenu } from '../ui/menu.js';
 import { html } from '../vendor/preact.js';
 
@@ -24,6 +25,8 @@ function useSubtitle({ address, isGroup, left }) {
     const typing = useLive(client().conversation(address).typing);
     const members = useLive(membersOf(address));
     const contact = useLive(client().people.contacts).find((one) => one.address === address);
+    const isBlocked = useLive(client().people.blocked).includes(address);
+    const isOffline = useIsOffline();
     if (!client().conversations.get()) return '';
     if (typing.length > 0) return typingText(typing, { address, isGroup });
     if (isGroup) {
@@ -33,7 +36,7 @@ function useSubtitle({ address, isGroup, left }) {
     }
     // A stranger can take any name, so the address is shown with it.
     if (!contact) return address;
-    return contact.presence === 'offline' ? '' : texts[contact.presence];
+    return isOffline || isBlocked || contact.presence === 'offline' ? '' : texts[contact.presence];
 }
 
 /** @param {{summary: ConversationSummary}} props */
@@ -61,6 +64,7 @@ export function ChatHeader({ summary }) {
                     <${Person} address=${address} name=${name} isGroup=${isGroup} detail=${useSubtitle(summary)} />
                 </button>
             </h2>
+            ${summary.muted && html`<${Icon} name="BellOff" label=${texts.muted} />`}
             <${IconButton} icon="Search" label=${texts.searchChat} onClick=${() => showChatSearch(address)} />
             <${MenuButton} label=${texts.chatOptions} onClick=${openMenu} />
         </div>

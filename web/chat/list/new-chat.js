@@ -20,7 +20,7 @@ function NewChat() {
     const { found, isLoading } = usePeople(query.trim());
     const offersLink = useLive(mayInvite);
     return html`
-        <${SearchField} label=${texts.nameOrAddress} value=${query} onChange=${setQuery} autofocus=${!isTouchScreen()} />
+        <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} autofocus=${!isTouchScreen()} />
         <div class="picker">
             ${!query && html`
                 <${ActionRow} icon="Users" label=${texts.newGroup} onClick=${showNewGroup} />

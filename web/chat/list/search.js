@@ -81,14 +81,16 @@ function MessageResults({ query, messages, isLoading, error, hasOthers }) {
     `;
 }
 
-/** @param {string} text @param {string} query */
-function excerpt(text, query) {
+/** The server also finds a reply by the words that it quotes. @param {Message} message @param {string} query */
+function excerpt(message, query) {
     const [word] = query.toLowerCase().split(/\s+/);
-    const start = text.toLowerCase().indexOf(word);
-    if (start < 0) return text;
+    const own = previewOf(message).text;
+    const text = [own, `“${message.replyTo?.text ?? ''}” ${own}`].find((one) => one.toLowerCase().includes(word));
+    if (!text) return own;
 
+    const start = text.toLowerCase().indexOf(word);
     const before = [...text.slice(0, start)];
-    const lead = (before.length > LEAD ? '…' : '') + before.slice(-LEAD).join('');
+    const lead = (before.length > LEAD ? `${text === own ? '' : '“'}…` : '') + before.slice(-LEAD).join('');
     return html`
         ${lead}
         <mark>${text.slice(start, start + word.length)}</mark>
@@ -110,7 +112,7 @@ function Result({ message, query }) {
                         <time>${listTime(message.time)}</time>
                     </span>
                     <span class="detail">
-                        ${(isGroup || message.isOwn) && `${authorOf(message).name}: `} ${excerpt(previewOf(message).text, query)}
+                        ${(isGroup || message.isOwn) && `${authorOf(message).name}: `} ${excerpt(message, query)}
                     </span>
                 </span>
             </button>

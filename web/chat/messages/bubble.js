@@ -118,7 +118,7 @@ function Stamp({ message: { isEdited, isOwn, retracted, time, state } }) {
                 html`<span>${texts.edited}</span>`
             }
             <time>${clockTime(time)}</time>
-            ${isOwn && html`<${DeliveryState} state=${state} />`}
+            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} state=${state} />`}
         </span>
     `;
 }

@@ -85,7 +85,7 @@ export function PeoplePicker({ selected, onChange, excluded = [] }) {
     }
 
     return html`
-        <${SearchField} label=${texts.nameOrAddress} value=${query} onChange=${setQuery} />
+        <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} />
         <div class="picker" role="group" aria-label=${texts.members}>
             ${offered.map((person) => html`
                 <label key=${person.address} class="row">

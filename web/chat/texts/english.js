@@ -112,7 +112,7 @@ export const ENGLISH = {
     // People
     people: 'People',
     findPerson: 'Find a person',
-    nameOrAddress: 'Name or full address',
+    nameOrUsername: 'Name or username',
     nobodyFound: 'Nobody found. Type a name, or a full address like anna@example.org.',
     typeName: 'Type a name or a username to add somebody.',
     tryAddress: 'Try {address}',
@@ -166,7 +166,7 @@ export const ENGLISH = {
     sendMessage: 'Send a message',
     makeAdmin: 'Make admin',
     dismissAdmin: 'Remove as admin',
-    muteMember: 'Mute in this group',
+    muteMember: 'Stop from writing',
     allowWriting: 'Allow to write',
     removeMember: 'Remove from group',
     removeMemberHint: '{name} will no longer be able to read or write in this group.',

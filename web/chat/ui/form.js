@@ -4,9 +4,12 @@ import { explain } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { html, useRef, useState } from '../vendor/preact.js';
 import { classes, Icon, IconButton } from './basics.js';
+import { isComposing, isTouchScreen } from './input.js';
 
 /** @import { Explanations } from '../texts/errors.js' */
 /** @import { IconName } from './basics.js' */
+
+const RESULTS = ':is(.picker, .sidebar-content) :is(.row, .button)';
 
 /**
  * @param {object} props
@@ -63,6 +66,18 @@ export function NameField(props) {
 
 /** @param {{label: string, value: string, onChange(value: string): void, autofocus?: boolean}} props */
 export function SearchField({ label, value, onChange, autofocus }) {
+    /**
+     * Enter chooses the first result. On a touch screen it closes the keyboard, which covers the results.
+     * @param {KeyboardEvent & {target: HTMLInputElement}} event
+     */
+    function chooseFirst(event) {
+        if (event.key !== 'Enter' || isComposing(event)) return;
+        event.preventDefault();
+        const first = event.target.closest('dialog, section')?.querySelector(RESULTS);
+        if (isTouchScreen()) event.target.blur();
+        else if (value.trim() && first instanceof HTMLElement) first.click();
+    }
+
     return html`
         <div class="search-field">
             <${Icon} name="Search" />
@@ -74,7 +89,7 @@ export function SearchField({ label, value, onChange, autofocus }) {
                 autofocus=${autofocus}
                 value=${value}
                 onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => onChange(target.value)}
-                onKeyDown=${(/** @type {KeyboardEvent} */ event) => event.key === 'Enter' && event.preventDefault()}
+                onKeyDown=${chooseFirst}
             />
             ${value && html`<${IconButton} icon="X" label=${texts.clear} onClick=${() => onChange('')} />`}
         </div>
