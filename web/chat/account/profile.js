@@ -56,10 +56,10 @@ function OwnProfile() {
                 `)}
             </div>
         `}
-        <small class="licences">
-            ${texts.licences}
+        <details class="licences">
+            <summary>${texts.licences}</summary>
             <a href="vendor/LICENSES" target="_blank">Preact, Lucide</a>
             <a href="client/vendor/LICENSES" target="_blank">xmpp.js</a>
-        </small>
+        </details>
     `;
 }
