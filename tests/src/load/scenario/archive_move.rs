@@ -108,10 +108,8 @@ async fn one_size(run: &mut Run<'_>, kind: Kind, rows: u32) -> Result<f64> {
     let mut add =
         |name: &str, value: f64, unit: &'static str| report(run, kind, rows, name, value, unit);
     add("rate", moved / seconds, "rows/s");
-    for (index, name) in ["server", "main database", "archive database"]
-        .iter()
-        .enumerate()
-    {
+    let names = ["server", "main database", "archive database"];
+    for (index, name) in names.iter().enumerate() {
         let micros = (cpu[index] - cpu_before[index]).as_micros() as f64;
         add(
             &format!("{name}'s CPU time, with chat"),
