@@ -50,7 +50,7 @@ async fn core(server: &Server) -> Core {
 /// A session whose client has gone, and its id.
 async fn hibernating_session(server: &mut Server, core: &Core) -> (Arc<SessionHandle>, String) {
     let (mut client, authenticated) = log_in(server).await;
-    tokio::spawn(serve(core.parts.clone(), authenticated));
+    tokio::spawn(serve(core.parts.clone(), authenticated, None));
     client
         .send("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
         .await;
