@@ -95,7 +95,8 @@ await step("the time to the list", async () => {
   for (const { browser } of CLIENTS) await browser.close();
 });
 await step("a long history", async () => {
-  for (let number = 1; number <= HISTORY; number++) {
+  // The greeting was the first. One more would exceed the limit of offline messages.
+  for (let number = 2; number <= HISTORY; number++) {
     await juliet.say(address("friend0"), `This is message ${number}.`);
     if (number % 100 === 0) await settled();
   }
