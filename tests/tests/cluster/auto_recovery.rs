@@ -185,7 +185,10 @@ fn await_finding(member: &Server, id: &str, text: &str) -> Result<()> {
     let began = Instant::now();
     loop {
         let findings = member.json_rows(&["check", "--no-dns"])?;
-        if findings.iter().any(|one| one["id"] == id && one.to_string().contains(text)) {
+        if findings
+            .iter()
+            .any(|one| one["id"] == id && one.to_string().contains(text))
+        {
             return Ok(());
         }
         ensure!(began.elapsed() < TIMEOUT, "no {id} in {findings:?}");
@@ -205,7 +208,11 @@ fn recovery_needs_every_database_host_and_the_same_timeline() -> Result<()> {
     cluster.run(&[0])?;
     cluster.await_armed()?;
     standby.kill();
-    await_finding(member, "cluster-recovery-blocked", "a database host that does not answer")?;
+    await_finding(
+        member,
+        "cluster-recovery-blocked",
+        "a database host that does not answer",
+    )?;
 
     cluster.replace(&[0])?;
     member.await_log("a database host that does not answer")?;
