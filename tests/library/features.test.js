@@ -372,6 +372,12 @@ describe("the API", { concurrency: 3 }, () => {
     await assert.rejects(bert.chat.people.invitationLink({ group }), { code: "forbidden" });
   });
 
+  test("nothing registers for push during a logout", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    await Promise.all([anna.chat.logout(), anna.chat.push.enable({ endpoint: "https://127.0.0.1/" })]);
+    assert.doesNotMatch(anna.sent.join(), /webpush/);
+  });
+
   test("registration", async (t) => {
     const url = `ws://127.0.0.1:${server.port}/ws`;
     const register = (address, solveCaptcha) => library.register({ url, address, password: PASSWORD, solveCaptcha, WebSocket });

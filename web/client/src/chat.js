@@ -93,6 +93,7 @@ async function logOut(session, push) {
             () => true,
             () => false,
         );
+    session.isLoggingOut = true;
     await session.opened;
     const isReachable = ['connecting', 'online'].includes(session.status.get().state);
     const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));

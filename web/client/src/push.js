@@ -14,6 +14,9 @@ export function pushActions(session) {
     /** @param {typeof enabled} fields */
     async function register(fields) {
         const connection = await session.connected();
+        // It would follow the logout's `<disable/>`, and stay for good.
+        if (fields && session.isLoggingOut) return;
+
         const attrs = { ...service, node: session.storage.device.get()?.tag };
         await connection.request('set', fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs));
         enabled = fields;

@@ -33,6 +33,7 @@ export class Session {
     /** The `<show/>` of the user's presence. @type {string | undefined} */
     show;
     isStopped = false;
+    isLoggingOut = false;
 
     #login;
     #hasDiscovered = false;
