@@ -1,5 +1,6 @@
 // What the browser scenarios share: Chromium, the reporting of steps, and checks of any page.
 import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import puppeteer, { KnownDevices } from "puppeteer-core";
 
 /** @typedef {import("puppeteer-core").Page} Page */
@@ -62,9 +63,15 @@ export async function checkWindows() {
   });
 }
 
+/**
+ * Closes a browser whose profile is no longer needed. Puppeteer would wait without a limit, and kills what is left at the exit.
+ * @param {import("puppeteer-core").Browser | undefined} unused
+ */
+export const discard = (unused) => Promise.race([unused?.close(), sleep(TIMEOUT_MS / 3)]);
+
 /** Prints the result and exits. */
 export async function finish() {
-  await browser.close();
+  await discard(browser);
   console.log(`${passed} passed, ${failed} failed`);
   process.exit(failed === 0 ? 0 : 1);
 }

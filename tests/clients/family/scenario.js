@@ -5,7 +5,9 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import puppeteer from "puppeteer-core";
 import { administrator } from "./admin.js";
-import { ORIGIN, checkWindows, env, finish, follow, freshWindow, launch, screenshot, shows, step, watch } from "./browser.js";
+import {
+  ORIGIN, checkWindows, discard, env, finish, follow, freshWindow, launch, screenshot, shows, step, watch,
+} from "./browser.js";
 import { CHATS, MESSAGES, items, user } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
 
@@ -130,7 +132,7 @@ await step("each member is listed once, and an open page follows the changes of 
   await succeed("group", "set", address("Choir"), "--remove", ERIKA);
   await phone.lacks(CHATS, "Rehearsal at six");
 });
-await phone?.page.browser().close();
+await discard(phone?.page.browser());
 await checkWindows();
 await step("the link does not admit a sixth person", async () => {
   assert(!(await (await freshWindow()).goto(link)).ok());

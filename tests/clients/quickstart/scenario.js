@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { env, finish, follow, launch, shows, step } from "./browser.js";
+import { discard, env, finish, follow, launch, shows, step } from "./browser.js";
 import { CHATS, items, user } from "./chat.js";
 
 // This file runs as a copy in another directory.
@@ -99,7 +99,7 @@ await step("her right to invite ends when the host gets an administrator", async
   await anna.press("Create link");
   await anna.sees("[role=alert]", "not allowed");
 });
-await browser.close();
+await discard(browser);
 terminal.stdin.write("\x03");
 await exited;
 await finish();
