@@ -75,7 +75,8 @@ def routes_in(file: Path) -> Iterator[str]:
         value = re.search(rf'const {name}: &str = ("/.*");', text)
         return value[1] if value else use[0]
 
-    for item in file.read_text().partition("#[cfg(test)]")[0].split("\n}\n"):
+    before_tests = re.split(r"#\[cfg\(test\)\](?!\nmod \w+;)", file.read_text())[0]
+    for item in before_tests.split("\n}\n"):
         if "Router::new()" in item and ".route(" in item:
             body = re.sub(r"(?:(\w+)::)?\b([A-Z][A-Z_]+)\b", constant, item[item.rindex("fn ") :])
             body = re.sub(r'format!\("\{\}(.*?)", "(.*?)"\)', r'"\2\1"', body)
