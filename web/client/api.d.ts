@@ -76,6 +76,8 @@ export interface Chat {
     readonly groups: Groups;
     readonly push: Push;
     readonly pubsub: Pubsub;
+    /** Resolves when the server has answered. */
+    ping(): Promise<void>;
     /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
     request(type: 'get' | 'set', payload: XmlElement, to?: string): Promise<XmlElement | undefined>;
 
@@ -276,6 +278,8 @@ export interface Groups {
     leave(group: string): Promise<void>;
     invite(group: string, address: string): Promise<void>;
     setProfile(group: string, changes: Profile): Promise<void>;
+    /** Decides, as an owner, whether people can join without an invitation. */
+    setPublic(group: string, isPublic: boolean): Promise<void>;
     /** One entry for each person. */
     members(group: string): Promise<Member[]>;
     /** Reports that `members` has changed for a group that this client has joined, at most once a second. */

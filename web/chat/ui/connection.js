@@ -6,7 +6,6 @@ import { texts } from '../texts/texts.js';
 import { html } from '../vendor/preact.js';
 import { Icon } from './basics.js';
 
-const PING = { name: 'ping', attrs: { xmlns: 'urn:xmpp:ping' } };
 const isInDoubt = liveValue(false);
 
 /** Believes the browser that it is offline, until the server answers. One on the same computer needs no network. */
@@ -14,7 +13,7 @@ export function doubtConnection() {
     const settle = () => isInDoubt.set(false);
     isInDoubt.set(true);
     client().reconnect();
-    client().request('get', PING).then(settle, settle);
+    client().ping().then(settle, settle);
 }
 
 export function useIsOffline() {

@@ -1,5 +1,6 @@
 // Builds a client from its parts.
 
+import { xml } from '../vendor/xmpp.js';
 import { Conversation } from './conversation.js';
 import { ignoreRefusal } from './errors.js';
 import { GroupActions } from './groups/actions.js';
@@ -19,6 +20,7 @@ import { Contacts } from './people/contacts.js';
 import { Names } from './people/names.js';
 import { Profiles } from './people/profiles.js';
 import { normalise } from './protocol/address.js';
+import * as ns from './protocol/ns.js';
 import { fromPlain, toPlain } from './protocol/xml.js';
 import { Pubsub } from './pubsub.js';
 import { pushActions } from './push.js';
@@ -75,6 +77,9 @@ export function createChat(options) {
         groups: new GroupActions(parts),
         push,
         pubsub: new Pubsub(session),
+        async ping() {
+            await session.request('get', xml('ping', { xmlns: ns.PING }));
+        },
         async request(type, payload, to) {
             const result = await session.request(type, fromPlain(payload), to && normalise(to));
             return result && toPlain(result);

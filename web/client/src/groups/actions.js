@@ -118,6 +118,11 @@ export class GroupActions {
         await group.describe(connection);
     }
 
+    /** @param {string} address @param {boolean} isPublic */
+    async setPublic(address, isPublic) {
+        await this.#session.request('set', configuration({ membersonly: isPublic ? '0' : '1' }), normalise(address));
+    }
+
     /** @param {string} address */
     async members(address) {
         const { connection, group } = await this.#enter(address);
