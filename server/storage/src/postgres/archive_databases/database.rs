@@ -49,7 +49,7 @@ pub(super) fn settings(main: &PostgresConfig, url: &str) -> PostgresConfig {
     }
 }
 
-/// What an archive database stores about itself.
+/// The metadata that an archive database stores about itself.
 pub(super) struct Identity {
     /// A number that differs from the main database's record of it after either one was restored.
     pub generation: i64,

@@ -1,4 +1,4 @@
-//! What only the block format has: its choice, damage, and rewrites of the only copy.
+//! Tests of the block format: when it is chosen, damaged blocks, and rewrites of the only copy.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::twins::{Side, Twins, days_ago, page};
 use super::{GRACE, UNMOVED_ROWS, problem, remove_first_owner};
 use crate::conformance::{ARCHIVED, commit_of, row};
 
-/// What version 0.3.0 runs when it starts.
+/// The statements that version 0.3.0 runs when it starts.
 const OLDER_START: &str =
     "SET eider.reads_compact = 'on'; SET eider.reads_archive_databases = 'on';
     INSERT INTO meta VALUES ('stanza_id_key', '') ON CONFLICT DO NOTHING";

@@ -51,7 +51,7 @@ impl Content {
     }
 }
 
-/// What an archive consists of.
+/// The kind of traffic that fills an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Conversation {
     /// Messages from and to contacts, each with its receipt and read marker.
@@ -66,7 +66,7 @@ pub struct Archived {
     pub peer: String,
     pub peer_resource: Option<String>,
     pub xml: String,
-    /// What a search finds it by.
+    /// The searchable text.
     pub text: Option<String>,
 }
 
