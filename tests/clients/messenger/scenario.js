@@ -216,7 +216,8 @@ if (members && env.EIDER_TESTS_LONG) {
   await step("the manual's calls work with Smack", async () => {
     const page = readFileSync(`${env.REPOSITORY}/docs/integrate/messenger.md`, "utf8");
     const frame = readFileSync(`${env.REPOSITORY}/tests/clients/messenger/Android.java`, "utf8");
-    writeFileSync(`${directory}/Android.java`, frame.replace("// The manual's code", page.match(/```java\n(.*?)```/s)[1]));
+    const [, imports, statements] = page.match(/```java\n((?:import [^\n]*\n)*)(.*?)```/s);
+    writeFileSync(`${directory}/Android.java`, imports + frame.replace("// The manual's code", statements));
     const classpath = readFileSync(`${env.REPOSITORY}/target/clients/smack/classpath`, "utf8").trim();
     const { token } = await (await fetch(`${APP}/login?user=anna`, { method: "POST" })).json();
     const headers = { Authorization: `Bearer ${variables.CHAT_API_TOKEN}` };
