@@ -13,7 +13,7 @@ use eider_base::tasks;
 use eider_base::tasks::until;
 use tokio::time::{Instant, sleep};
 
-use super::open_slots::State;
+use super::open_slots::{LocalSlot, State};
 use super::protocol::Encode as _;
 use super::reply::Reply;
 use super::slot_queues::Waiting;
@@ -108,30 +108,36 @@ impl Peers {
 
     /// Stops accepting new sessions in these slots. Returns those in which no client is binding after `time_limit`.
     pub async fn leave(&self, slots: &Slots, time_limit: Duration) -> Slots {
-        let mut settled = slots.clone();
-        let Some(shared) = &self.0 else {
-            return settled;
-        };
         self.set_state(slots, State::Leaving);
-
-        let is_settled = |slot: &Slot| !shared.local_slots.of(*slot).has_bindings();
-        if !until(time_limit, || slots.iter().all(is_settled)).await {
-            settled.retain(is_settled);
-        }
-        settled
+        self.wait_for_slots(slots, time_limit, |slot| !slot.has_bindings())
+            .await
     }
 
     /// Stops accepting work in these slots. Returns those in which all work has finished within the time limit.
     pub async fn close(&self, slots: &Slots, time_limit: Duration) -> Slots {
-        let mut closed = slots.clone();
-        let Some(shared) = &self.0 else { return closed };
         self.set_state(slots, State::Closing);
-        let is_empty = |slot: &Slot| shared.local_slots.of(*slot).is_empty();
-        if !until(time_limit, || slots.iter().all(is_empty)).await {
-            closed.retain(is_empty);
-        }
+        let closed = self
+            .wait_for_slots(slots, time_limit, LocalSlot::is_empty)
+            .await;
         self.set_state(&closed, State::Closed);
         closed
+    }
+
+    /// Returns the slots that are ready, as soon as all are or after `time_limit`.
+    async fn wait_for_slots(
+        &self,
+        slots: &Slots,
+        time_limit: Duration,
+        is_ready: fn(&LocalSlot) -> bool,
+    ) -> Slots {
+        let mut ready = slots.clone();
+        let Some(shared) = &self.0 else { return ready };
+
+        let is_ready = |slot: &Slot| is_ready(shared.local_slots.of(*slot));
+        if !until(time_limit, || slots.iter().all(is_ready)).await {
+            ready.retain(is_ready);
+        }
+        ready
     }
 
     fn set_state(&self, slots: &Slots, state: State) {
