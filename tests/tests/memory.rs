@@ -280,8 +280,9 @@ async fn the_memory_of_emptied_queues_returns_to_the_system() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_member_sheds_only_resumable_clients_when_another_has_room() -> Result<()> {
     let database = Arc::new(Postgres::start(&["fsync=off"])?);
-    let cluster = Cluster::plan(database, 2, "login.iterations = 4096")?;
+    let cluster = Cluster::plan(database, 3, "login.iterations = 4096")?;
     block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.await_keeper()))?;
+    block_in_place(|| cluster.run(&[1]).and_then(|()| cluster.await_balanced()))?;
     let full = &cluster.members[0];
     let users: Vec<_> = (0..24).map(|number| format!("u{number}")).collect();
     full.add_accounts(&users, PASSWORD).await?;
@@ -294,26 +295,42 @@ async fn a_full_member_sheds_only_resumable_clients_when_another_has_room() -> R
         resumable.push(client);
     }
 
-    block_in_place(|| cluster.run(&[1]).and_then(|()| cluster.await_balanced()))?;
+    block_in_place(|| cluster.run(&[2]))?;
+    until_within(4 * TIMEOUT, "the last slot has moved", async || {
+        let shares = block_in_place(|| cluster.await_balanced())?;
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        Ok(block_in_place(|| cluster.await_balanced())? == shares)
+    })
+    .await?;
     for client in plain.iter_mut().chain(&mut resumable) {
         client.barrier().await?;
     }
     ensure!(metric(full, "eider_connections", &[]).await? == 48.0);
-    let moved = metric(&cluster.members[1], "eider_sessions", &[]).await?;
-    ensure!(moved > 0.0);
+    let relayed = 48.0 - metric(full, "eider_sessions", &[]).await?;
+    ensure!(relayed > 0.0);
+    let mut newer = Vec::new();
+    for user in &users {
+        let mut client = log_in(full, user).await?.context("refused")?;
+        client.enable_sm(true, true).await?;
+        newer.push(client);
+    }
 
     full.change_config("limits.memory_bytes = 1000")?;
     full.command(&["reload".to_owned()], "").await?;
     until_within(TIMEOUT, "the connections are closed", async || {
-        Ok(metric(full, "eider_connections", &[]).await? <= 48.0 - moved / 2.0)
+        Ok(metric(full, "eider_connections", &[]).await? <= 72.0 - relayed / 2.0)
     })
     .await?;
-    for client in &mut plain {
+    // The member considers 100 connections a second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    for client in plain.iter_mut().chain(&mut newer) {
         client.barrier().await?;
     }
-    let waiting = metric(full, "eider_sessions", &[]).await?
-        + metric(&cluster.members[1], "eider_sessions", &[]).await?;
-    ensure!(waiting == 48.0, "{waiting} sessions are left");
+    let mut sessions = 0.0;
+    for member in &cluster.members {
+        sessions += metric(member, "eider_sessions", &[]).await?;
+    }
+    ensure!(sessions == 72.0, "{sessions} sessions are left");
     Ok(())
 }
 

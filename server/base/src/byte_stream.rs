@@ -8,6 +8,9 @@ impl<T: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin> Bytes fo
 
 /// The stream of a client whose socket is on another member.
 pub trait Relayed: Bytes {
+    /// Allows the member that has the socket to close it when its memory is full.
+    fn announce_resumable(&self);
+
     /// Sets whether a flush waits until the member that has the socket has written everything.
     fn confirm_writes(&self, is_wanted: bool);
 

@@ -170,6 +170,11 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
             }
         }
         Frame::Break(id) => send_queue.lose(id),
+        Frame::Resumable(id) => {
+            if let Some(wire) = find(&id) {
+                wire.on_resumable();
+            }
+        }
         // Flushing a wire normally waits until all credit has come back, so credit is returned at once. With `Relax`, the peer
         // announces that its flushes no longer wait, so credit can be returned in fewer, larger frames. `Hurry` cancels that.
         Frame::Relax(id) | Frame::Hurry(id) => {

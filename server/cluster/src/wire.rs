@@ -61,6 +61,8 @@ struct State {
     /// Written bytes may be held back until a flush.
     corked: bool,
     write_closed: bool,
+    /// The peer has called [`Relayed::announce_resumable`].
+    is_resumable: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -143,6 +145,10 @@ impl Wire {
         wake(&mut state.reader);
     }
 
+    pub fn on_resumable(&self) {
+        self.state.lock().is_resumable = true;
+    }
+
     /// Records that the other end has finished.
     pub fn on_end(&self, how: Ending) {
         let mut state = self.state.lock();
@@ -184,6 +190,12 @@ impl WireEnd {
     /// The end of a wire that is registered with its link.
     pub fn of(wire: Arc<Wire>) -> WireEnd {
         WireEnd(wire)
+    }
+
+    /// Returns a test of whether the client's session has become resumable. It can be used while this end is relaying.
+    pub fn resumable_test(&self) -> impl Fn() -> bool + Send + use<> {
+        let wire = self.0.clone();
+        move || wire.state.lock().is_resumable
     }
 
     /// Takes the received bytes without returning their credit.
@@ -297,6 +309,10 @@ impl Drop for WireEnd {
 }
 
 impl Relayed for WireEnd {
+    fn announce_resumable(&self) {
+        self.0.send_queue.send_soon(Frame::Resumable(self.0.id));
+    }
+
     fn confirm_writes(&self, is_wanted: bool) {
         if is_wanted {
             self.hurry();

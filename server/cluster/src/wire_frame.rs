@@ -31,6 +31,8 @@ pub enum Frame {
     Hurry(WireId),
     /// The client's session is moving to another member. The data that follows is the stream's state, not output for the client.
     Back(WireId),
+    /// The client can resume its session on another connection. Needs feature level 4.
+    Resumable(WireId),
 }
 
 /// A control frame that concerns the link itself.
@@ -54,6 +56,7 @@ const HURRY: u8 = 6;
 const BACK: u8 = 7;
 const HELLO: u8 = 8;
 const RECEIVED: u8 = 9;
+const RESUMABLE: u8 = 10;
 /// Set in the kind if the sender of the frame opened the wire.
 const OPENER: u8 = 0x80;
 
@@ -68,7 +71,8 @@ impl Frame {
             | Frame::Break(id)
             | Frame::Relax(id)
             | Frame::Hurry(id)
-            | Frame::Back(id) => *id,
+            | Frame::Back(id)
+            | Frame::Resumable(id) => *id,
         }
     }
 
@@ -84,6 +88,7 @@ impl Frame {
             Frame::Relax(_) => RELAX,
             Frame::Hurry(_) => HURRY,
             Frame::Back(_) => BACK,
+            Frame::Resumable(_) => RESUMABLE,
         };
         let id = self.id();
         to.put_u8(if id.ours { kind | OPENER } else { kind });
@@ -114,6 +119,7 @@ impl Frame {
             RELAX => Some(Frame::Relax(id)),
             HURRY => Some(Frame::Hurry(id)),
             BACK => Some(Frame::Back(id)),
+            RESUMABLE => Some(Frame::Resumable(id)),
             _ => None,
         }
     }
@@ -176,6 +182,7 @@ mod tests {
             (Frame::Relax(ours), b"\x85\x01\x02\x03\x04"),
             (Frame::Hurry(theirs), b"\x06\x01\x02\x03\x04"),
             (Frame::Back(theirs), b"\x07\x01\x02\x03\x04"),
+            (Frame::Resumable(theirs), b"\x0a\x01\x02\x03\x04"),
         ];
         let mut bytes = BytesMut::new();
         for (frame, expected) in written {
@@ -205,6 +212,7 @@ mod tests {
                 Frame::Relax(id),
                 Frame::Hurry(id),
                 Frame::Back(id),
+                Frame::Resumable(id),
             ]
         };
         let mut bytes = BytesMut::new();

@@ -29,7 +29,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::{Member, record, requests};
+use super::{Member, record, requests, shedding};
 
 /// Wire kind (the first byte of a wire): the stream of an authenticated client. Only version 0.2.0 sends it.
 pub(super) const CLIENT: u8 = b'c';
@@ -77,8 +77,8 @@ enum ClientHandling {
     Relay {
         client: Transport,
         home: WireEnd,
-        /// Whether the session is known to be resumable. A member learns that only when the session moves.
-        is_resumable: bool,
+        /// The slot table revision from which a full member may close the connection.
+        shed_from: u64,
     },
     Disconnect,
 }
@@ -112,20 +112,26 @@ impl Member {
     /// routes the client again.
     async fn drive(self: Arc<Self>, mut routing: BoxFuture<'static, ClientHandling>) {
         loop {
-            let (mut client, home, is_resumable) = match routing.await {
+            let (mut client, home, shed_from) = match routing.await {
                 ClientHandling::Session(session) => return session.await,
                 ClientHandling::Relay {
                     client,
                     home,
-                    is_resumable,
-                } => (client, home, is_resumable),
+                    shed_from,
+                } => (client, home, shed_from),
                 ClientHandling::Disconnect => return,
             };
             let stop = self.setup.lifecycle.soft_stop().clone();
+            // Boxed, so that the tasks of local sessions need no memory for it.
+            let shed = Box::pin(shedding::until_shed(
+                &self,
+                shed_from,
+                home.resumable_test(),
+            ));
             let returned = tokio::select! {
                 returned = eider_cluster::relay(&mut client, home) => returned,
                 () = stop.cancelled() => None,
-                () = self.until_shed(is_resumable) => None,
+                () = shed => None,
             };
             // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state. Without
             // that, the relay has ended for good, for example because the home has failed.
@@ -134,15 +140,6 @@ impl Member {
                 return self.pace_disconnect().await;
             };
             routing = Box::pin(self.clone().route_forwarded(state, revision, client));
-        }
-    }
-
-    /// Boxed, so that other connections need no memory for it.
-    fn until_shed(&self, is_resumable: bool) -> BoxFuture<'_, ()> {
-        if is_resumable {
-            Box::pin(self.shed_connection.notified())
-        } else {
-            Box::pin(std::future::pending())
         }
     }
 
@@ -232,10 +229,10 @@ impl Member {
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return ClientHandling::Session(Box::pin(bind::send_on(authenticated, address)));
         }
-        let is_resumable = authenticated
-            .moved_session
-            .as_ref()
-            .is_some_and(|moved| moved.is_resumable);
+        let shed_from = match authenticated.moved_session {
+            Some(_) => view.revision,
+            None => view.revision + 1,
+        };
         let (state, client) = authenticated.into_handover();
         let payload = [&view.revision.to_be_bytes()[..], &state].concat();
         if can_give_back {
@@ -249,7 +246,7 @@ impl Member {
         ClientHandling::Relay {
             client,
             home: link.open(purpose),
-            is_resumable,
+            shed_from,
         }
     }
 

@@ -1,7 +1,7 @@
 //! Relieves a member whose memory is full after the cluster has grown.
 //!
 //! Sessions move to the new members, but their connections stay. A full member therefore closes the connections of resumable
-//! sessions that have moved away, and the load balancer spreads the returning clients.
+//! sessions that it relays, and the load balancer spreads the returning clients.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +33,24 @@ pub(super) async fn run(member: Arc<Member>) {
         }
         // If no connection took the last notification, it must not hit one later.
         member.shed_connection.notified().now_or_never();
+    }
+}
+
+/// Completes when a relayed connection is to be closed.
+///
+/// Only a connection that is older than the last move of slots is closed, so that a client that always returns to this member is
+/// not disconnected again and again.
+pub(super) async fn until_shed(
+    member: &Member,
+    from_revision: u64,
+    is_resumable: impl Fn() -> bool,
+) {
+    loop {
+        member.shed_connection.notified().await;
+        let revision = member.peers.views().map(|views| views.borrow().revision);
+        if revision >= Some(from_revision) && is_resumable() {
+            return;
+        }
     }
 }
 

@@ -389,6 +389,7 @@ impl Session {
         about.resumable.store(id.is_some(), Ordering::Relaxed);
         self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
         self.begin_mirror();
+        self.announce_if_resumable();
         self.enabled(id.as_deref(), self.resume_time())
     }
 

@@ -165,6 +165,7 @@ impl Session {
         }
         self.handle.set_weight(stream.weight());
         self.attach(stream);
+        self.announce_if_resumable();
         self.acks.on_new_stream();
 
         self.parts.metrics.sessions_waiting.dec();

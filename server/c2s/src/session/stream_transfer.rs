@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eider_core::peers::FeatureLevel;
 use eider_core::sessions::control::StreamForwarder;
 use eider_net::stream::MovedSession;
 use eider_net::stream::client_stream::ClientStream;
@@ -49,6 +50,15 @@ impl Session {
     /// Whether the client can also resume on another member or after a restart. An anonymous user cannot log in again.
     pub(super) fn outlasts_stream(&self) -> bool {
         self.account().is_some() && self.is_resumable()
+    }
+
+    pub(super) fn announce_if_resumable(&self) {
+        if let Some(stream) = &self.stream
+            && self.outlasts_stream()
+            && self.parts.sessions.peers.all_support(FeatureLevel::V0_4)
+        {
+            stream.announce_resumable();
+        }
     }
 
     /// Whether the session can continue on another home, with or without its stream.

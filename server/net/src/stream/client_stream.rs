@@ -266,6 +266,10 @@ impl ClientStream {
         self.transport.confirm_writes(is_wanted);
     }
 
+    pub fn announce_resumable(&self) {
+        self.transport.announce_resumable();
+    }
+
     /// The number of queued bytes that the transport has not accepted yet.
     pub fn unwritten(&self) -> usize {
         self.out.len() - self.written

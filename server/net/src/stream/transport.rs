@@ -102,6 +102,13 @@ impl Transport {
         }
     }
 
+    /// If the socket is on another member, notifies it that the client could resume elsewhere.
+    pub fn announce_resumable(&self) {
+        if let Backend::OtherMember(bytes, _) = &self.0.backend {
+            bytes.announce_resumable();
+        }
+    }
+
     /// An upper limit of the written bytes that have not reached the client's socket.
     pub fn unconfirmed_bytes(&self) -> usize {
         match &self.0.backend {
