@@ -11,6 +11,7 @@ pub(crate) mod database;
 mod error;
 pub(crate) mod extensions;
 mod first_account;
+pub(crate) mod home_state;
 pub(crate) mod keys;
 pub(crate) mod listeners;
 mod measuring;

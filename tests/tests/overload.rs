@@ -141,10 +141,13 @@ async fn a_crowd_is_refused_early_while_sessions_go_on() -> Result<()> {
         "{} refusals",
         refusals.len()
     );
+    // If CPU time is short, a late connection is closed before TLS.
+    let is_explained = |text: &String| text.contains("the server is busy");
+    ensure!(refusals.iter().any(is_explained), "{refusals:?}");
     ensure!(
         refusals
             .iter()
-            .all(|text| text.contains("the server is busy")),
+            .all(|text| is_explained(text) || text.contains("Connection reset")),
         "{refusals:?}"
     );
     ensure!(

@@ -173,7 +173,7 @@ mod tests {
             },
         );
         let text = Bytes::from_static(b"x");
-        let written: [(Frame, &[u8]); 8] = [
+        let written: [(Frame, &[u8]); 9] = [
             (Frame::Open(ours, text.clone()), b"\x80\x01\x02\x03\x04x"),
             (Frame::Bytes(theirs, text), b"\x01\x01\x02\x03\x04x"),
             (Frame::Credit(theirs, 5), b"\x02\x01\x02\x03\x04\0\0\0\x05"),

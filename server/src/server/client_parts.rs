@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
-use eider_core::peers::{Peers, messages};
-use eider_core::sessions::Sessions;
-use eider_net::access::overload::{HasSession, LoginQueue};
+use eider_core::peers::Peers;
+use eider_net::access::overload::LoginQueue;
 use eider_net::access::{Admission, Attempts, Policy};
 use eider_net::stream::{BeforeLogin, PasswordWorkers, StreamParts};
 use eider_net::web::Bosh;
@@ -18,6 +17,7 @@ use eider_xep::disco;
 use eider_xep::preauth::TokenRegistration;
 
 use super::core::Core;
+use super::home_state;
 use super::{Setup, extensions};
 
 impl Setup {
@@ -82,7 +82,7 @@ impl Setup {
             admission,
             attempts: Arc::new(Attempts::default()),
             logins: LoginQueue::new(
-                has_session(&core.parts.sessions),
+                home_state::ask(core.parts.clone()),
                 self.metrics.sessions_catching_up.clone(),
             ),
             storage,
@@ -118,18 +118,4 @@ impl Setup {
             caps.map(|caps| caps.to_xml()).unwrap_or_default()
         })
     }
-}
-
-fn has_session(sessions: &Arc<Sessions>) -> HasSession {
-    let sessions = sessions.clone();
-    Box::new(move |account| {
-        let peers = &sessions.peers;
-        let slot = peers.slot(account);
-        if peers.serves(slot) {
-            return Box::pin(std::future::ready(!sessions.of(account).is_empty()));
-        }
-        let account = Some(account.to_owned());
-        let answer = peers.ask(slot, &messages::Sessions { account });
-        Box::pin(async move { answer.get().await.is_some_and(|found| !found.is_empty()) })
-    })
 }

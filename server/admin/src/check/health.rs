@@ -31,7 +31,7 @@ const OVERLOADED: Kind = Kind {
     what: "the database is running, but all connections of a pool are busy",
     effect: "logins wait, or are refused with a temporary error",
     remedy: "run `eider limit list`; if the database has CPU to spare, raise storage.login_connections or \
-             storage.archive_connections, and otherwise enlarge the database",
+             storage.archive_connections, and otherwise enlarge the database; if no pool is full, give Eider more CPU",
 };
 
 const RECOVERY_BLOCKED: Kind = Kind {

@@ -249,7 +249,8 @@ pub const CONDITIONS: &[Condition] = &[
         trigger: Trigger::On,
         seconds: 60,
         summary: "All of a pool's database connections are busy, so logins wait or are refused.",
-        remedy: "`eider limit list` names the pool. Enlarge it if the database has CPU to spare, or else the database.",
+        remedy: "`eider limit list` names the pool. Enlarge it if the database has CPU to spare, or else the database. \
+                 If no pool is full, give Eider more CPU.",
     },
     Condition {
         name: "uploads-failing",

@@ -271,6 +271,10 @@ fn rooms(lines: &mut Lines) {
             vec![("a@h".into(), "owner".into())],
         ),
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Admit("a@h".into()),
+    });
     lines.acked(messages::BanList {
         reader: "m".into(),
         list: "list".into(),
@@ -450,6 +454,12 @@ fn sessions(lines: &mut Lines) {
         account: Some("a@h".into()),
     };
     lines.add(message, [vec![session_info()]]);
+    lines.add(
+        messages::LoginState {
+            account: "a@h".into(),
+        },
+        [Default::default()],
+    );
     let (host, after, limit) = (Some("h".into()), Some("a".into()), 2);
     lines.add(messages::SessionPage { host, after, limit }, [Vec::new()]);
     lines.acked(messages::Full {

@@ -21,6 +21,7 @@ use std::net::IpAddr;
 
 use eider_base::metrics::history::{Period, Row};
 use eider_base::slots::{Slot, Slots};
+use eider_net::access::overload::HomeState;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 use serde::de::DeserializeOwned;
@@ -434,6 +435,9 @@ protocol::messages! {
 
     /// A subscriber's session has missed messages that their room no longer has.
     72 => ReplayFailed { key: u64 } -> ();
+
+    /// Asks an account's home before a waiting login is admitted. Needs `FeatureLevel::V0_4`.
+    77 => LoginState { account: String } -> Json<HomeState>;
 }
 
 /// Encodes a message or a reply with postcard.

@@ -1,9 +1,10 @@
-//! Admits logins only as fast as the database can serve them.
+//! Admits logins only as fast as the database and the CPU can serve them.
 //!
 //! A login causes dozens of statements. If all were admitted, each would wait in the same long queues as the connected users, and
 //! most clients would give up halfway. So once a queue is long, logins wait here before their first statement. Until this line
 //! is empty again, only as many begin as keep the pools busy.
 
+mod cpu;
 mod line;
 mod pace;
 
@@ -13,18 +14,23 @@ use eider_base::clock;
 use eider_base::metrics::{Counted, Level, Metrics};
 use eider_storage::PoolState;
 use futures_util::future::BoxFuture;
-use tokio::time::{Instant, timeout};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep, timeout};
 
-use self::line::Line;
+use self::cpu::Cpu;
+use self::line::{Line, SHORT_LINE_MAX};
 use self::pace::Pace;
 
 /// The limit's name in metrics.
 pub const LIMIT_NAME: &str = "database_queue";
+pub const REFUSAL_TEXT: &str = "the server is busy; try again later";
 
 /// A line forms when a statement would wait this long for its connection.
 pub const QUEUE_DELAY_MAX: Duration = Duration::from_millis(200);
 /// A login that has waited this long is refused. Waiting absorbs a burst, and is cheaper than the client's next attempt.
 const WAIT_MAX: Duration = Duration::from_secs(8);
+/// Additional logins are refused at once.
+const WAITING_MAX: usize = 2_000;
 /// With this many waiting statements for each connection, a pool hardly ever runs idle.
 const SATURATED_TURNS: u32 = 3;
 /// The statements in the login pool of a client with contacts and rooms.
@@ -35,11 +41,22 @@ const SLOW_SEARCH_FACTOR: u32 = 16;
 const CATCH_UP_TIME: Duration = Duration::from_secs(30);
 /// The most sessions that catch up at once while logins wait, for each connection of the login pool.
 const CATCHING_UP_PER_CONNECTION: u32 = 3;
+/// A home with this many for each connection gets no logins from other members either.
+const BUSY_HOME_PER_CONNECTION: u32 = 5;
+const HOME_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// An archive query counts as at most this many ordinary ones, so that a few slow searches keep nobody out.
 const ARCHIVE_WEIGHT_MAX: u32 = 4;
 
-/// Tells whether an account has a session, on any member. It must not use the database.
-pub type HasSession = Box<dyn Fn(&str) -> BoxFuture<'static, bool> + Send + Sync>;
+/// The answer of an account's home, which does most of a login's work. Members exchange it as JSON.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct HomeState {
+    pub has_session: bool,
+    /// All of the home's sessions that are catching up.
+    pub catching_up: i64,
+}
+
+/// Takes an account. It must not use the database.
+pub type AskHome = Box<dyn Fn(&str) -> BoxFuture<'static, HomeState> + Send + Sync>;
 
 /// How long a statement would now wait for a connection, beyond the one turn that keeps a pool busy.
 pub fn queue_delay(pools: &[PoolState]) -> Duration {
@@ -94,40 +111,75 @@ fn is_saturated(pools: &[PoolState], login: &PoolState) -> bool {
 
 /// The logins that wait for the database.
 pub struct LoginQueue {
-    has_session: HasSession,
+    ask_home: AskHome,
+    waiting_for_home: Level,
     new: Line,
     /// Logins to accounts that have a session, which they probably resume or replace. They go first.
     returning: Line,
     pace: parking_lot::Mutex<Pace>,
+    /// Limited by `limits.connections_before_login`.
+    before_tls: Line,
+    cpu: Cpu,
     catching_up: Level,
 }
 
 impl LoginQueue {
-    pub fn new(has_session: HasSession, catching_up: Level) -> Self {
+    pub fn new(ask_home: AskHome, catching_up: Level) -> Self {
         Self {
             catching_up,
-            has_session,
-            new: Line::default(),
-            returning: Line::default(),
+            ask_home,
+            waiting_for_home: Level::default(),
+            new: Line::new(WAITING_MAX),
+            returning: Line::new(WAITING_MAX),
             pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
+            before_tls: Line::new(usize::MAX),
+            cpu: Cpu::default(),
         }
+    }
+
+    /// Waits until a new connection may begin TLS. Returns false if it must be refused.
+    pub async fn wait_for_handshake(&self) -> bool {
+        if !self.holds_handshakes() {
+            return true;
+        }
+
+        let waiting = self.before_tls.pass(|| {
+            let is_held = self.holds_handshakes();
+            self.pace.lock().try_handshake(is_held, Instant::now())
+        });
+        timeout(WAIT_MAX, waiting).await.unwrap_or(false)
+    }
+
+    /// A crowd makes ten or more attempts for each admitted login. With CPU time to spare, all get their handshake, because only
+    /// then does the server learn which accounts should go first.
+    fn holds_handshakes(&self) -> bool {
+        self.waiting() > SHORT_LINE_MAX && self.cpu.is_short(Instant::now())
     }
 
     /// Admits a login if it need not [wait](LoginQueue::wait).
     pub fn try_enter(&self, pools: &[PoolState]) -> bool {
-        let is_open = self.new.is_empty()
-            && self.returning.is_empty()
-            && queue_delay(pools) < QUEUE_DELAY_MAX;
-        if is_open {
-            self.pace.lock().count(Instant::now());
+        self.cpu.probe();
+        if self.waiting() > 0 || queue_delay(pools) >= QUEUE_DELAY_MAX {
+            return false;
         }
-        is_open
+
+        // Without CPU time, the admitted logins are slow to reach the pools, whose queues would grow only after thousands.
+        let now = Instant::now();
+        if self.cpu.is_short(now) && self.pace.lock().is_surge(now) {
+            return self.try_admit(pools);
+        }
+
+        self.pace.lock().count(now);
+        true
     }
 
     /// Waits until a login may begin. Returns false if it must be refused.
     pub async fn wait(&self, account: &str, pools: &(dyn Fn() -> Vec<PoolState> + Sync)) -> bool {
         let waiting = async {
-            if (self.has_session)(account).await {
+            let Some(home) = self.wait_for_home(account, &pools()).await else {
+                return false;
+            };
+            if home.has_session {
                 self.returning.pass(|| self.try_admit(&pools())).await
             } else {
                 self.new
@@ -136,6 +188,31 @@ impl LoginQueue {
             }
         };
         timeout(WAIT_MAX, waiting).await.unwrap_or(false)
+    }
+
+    /// Keeps the other members from overloading the slowest one. Returns `None` if too many logins wait here.
+    async fn wait_for_home(&self, account: &str, pools: &[PoolState]) -> Option<HomeState> {
+        let busy_from = login_pool(pools).map_or(u32::MAX, |login| {
+            BUSY_HOME_PER_CONNECTION * login.connections_max
+        });
+        let mut counted = None;
+        loop {
+            let home = (self.ask_home)(account).await;
+            if home.catching_up < i64::from(busy_from) {
+                return Some(home);
+            }
+            if counted.is_none() && self.waiting() >= WAITING_MAX {
+                return None;
+            }
+
+            counted.get_or_insert_with(|| Counted::new(&self.waiting_for_home));
+            sleep(HOME_POLL_INTERVAL).await;
+        }
+    }
+
+    fn waiting(&self) -> usize {
+        let for_home = usize::try_from(self.waiting_for_home.get()).unwrap_or(0);
+        for_home + self.new.len() + self.returning.len()
     }
 
     fn try_admit(&self, pools: &[PoolState]) -> bool {
@@ -164,7 +241,13 @@ mod tests {
 
     fn queue() -> LoginQueue {
         LoginQueue::new(
-            Box::new(|account| ready(account == "online").boxed()),
+            Box::new(|account| {
+                ready(HomeState {
+                    has_session: account == "online",
+                    catching_up: if account == "at a busy home" { 100 } else { 0 },
+                })
+                .boxed()
+            }),
             Level::default(),
         )
     }
@@ -181,8 +264,8 @@ mod tests {
         }
     }
 
-    #[test]
-    fn only_a_long_queue_makes_logins_wait() {
+    #[tokio::test]
+    async fn only_a_long_queue_makes_logins_wait() {
         let is_long = |login, archive| !queue().try_enter(&[login, archive]);
         assert!(is_long(pool("login", 14, 80), pool("archive", 0, 80)));
         assert!(is_long(pool("login", 0, 80), pool("archive", 14, 80)));
@@ -194,7 +277,7 @@ mod tests {
     async fn a_full_line_refuses_at_once() {
         let queue = queue();
         let busy = || vec![pool("login", 100, 0)];
-        let mut waiting: Vec<_> = (0..=line::WAITING_MAX)
+        let mut waiting: Vec<_> = (0..=WAITING_MAX)
             .map(|_| unconstrained(queue.wait("new", &busy)).boxed())
             .collect();
         let outcomes: Vec<_> = waiting
@@ -229,5 +312,51 @@ mod tests {
         let mut new = queue.wait("new", &pools).boxed();
         assert_eq!((&mut new).now_or_never(), None);
         assert!(returning.await && new.await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_surge_waits_only_if_cpu_time_is_short() {
+        let entered = |lag| {
+            let queue = queue();
+            queue.cpu.record_lag(lag, Instant::now());
+            (0..1_000)
+                .filter(|_| queue.try_enter(&[pool("login", 0, 5)]))
+                .count()
+        };
+
+        assert_eq!(entered(Duration::ZERO), 1_000);
+        assert!((50..60).contains(&entered(Duration::from_secs(1))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn handshakes_wait_only_behind_a_long_line_while_cpu_time_is_short() {
+        let queue = queue();
+        let handshakes = || {
+            (0..100)
+                .filter_map(|_| queue.wait_for_handshake().now_or_never())
+                .count()
+        };
+        let busy = || vec![pool("login", 100, 0)];
+        let mut line: Vec<_> = (0..50).map(|_| queue.wait("new", &busy).boxed()).collect();
+        assert!(line.iter_mut().all(|login| login.now_or_never().is_none()));
+        assert_eq!(handshakes(), 100);
+
+        queue.cpu.record_lag(Duration::from_secs(1), Instant::now());
+        assert_eq!(handshakes(), 1);
+
+        drop(line);
+        assert_eq!(handshakes(), 100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_busy_home_keeps_only_its_own_accounts_waiting() {
+        let queue = queue();
+        let idle = || vec![pool("login", 0, 0)];
+        let outcomes = tokio::join!(
+            queue.wait("at a busy home", &idle),
+            queue.wait("new", &idle)
+        );
+        assert_eq!(outcomes, (false, true));
+        assert!(queue.try_enter(&idle()));
     }
 }

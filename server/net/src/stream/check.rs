@@ -222,13 +222,11 @@ impl LoginCheck<'_> {
 
         parts.metrics.refused(overload::LIMIT_NAME);
         tracing::warn!(
-            error = "too many statements wait for the database",
+            error = "the database or the CPU is overloaded",
             "refusing new logins; see storage.login_connections"
         );
         let refusal = Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable);
-        Err(refusal
-            .text("the server is busy; try again later")
-            .account(self.account))
+        Err(refusal.text(overload::REFUSAL_TEXT).account(self.account))
     }
 
     /// Continues the current attempt if it is for this account, or starts a new one.

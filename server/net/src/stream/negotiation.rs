@@ -34,7 +34,7 @@ use super::{
     Accepted, Authenticated, CAPTCHA_TIME, LoginBasis, Secured, Start, StreamParts, Transport,
     limits_after_login, limits_before_login,
 };
-use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
+use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit, overload};
 
 /// The number of random bytes in a stream id.
 const STREAM_ID_BYTES: usize = 16;
@@ -213,6 +213,8 @@ impl<'a> Negotiation<'a> {
 
     /// Runs the steps in order: TLS, the stream header and features, the login, and the features after login.
     async fn run(&mut self) -> Result<Negotiated, NegotiationEnd> {
+        self.wait_for_handshake().await?;
+
         let config = self.config.clone();
         match self.tls_mode {
             Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
@@ -269,6 +271,26 @@ impl<'a> Negotiation<'a> {
             basis,
             context: std::mem::take(&mut self.context),
         })
+    }
+
+    async fn wait_for_handshake(&mut self) -> Result<(), NegotiationEnd> {
+        if self.tls_mode.is_none() || self.parts.logins.wait_for_handshake().await {
+            return Ok(());
+        }
+
+        self.parts.metrics.refused(overload::LIMIT_NAME);
+        tracing::warn!(
+            error = "CPU time is short",
+            "refusing new connections before TLS"
+        );
+        if self.tls_mode == Some(TlsMode::Direct) {
+            // The client could not read an error without a handshake.
+            return Err(NegotiationEnd::Gone);
+        }
+        Err(
+            StreamError::with_text(StreamCondition::ResourceConstraint, overload::REFUSAL_TEXT)
+                .into(),
+        )
     }
 
     /// RFC 6120 §5.4: runs the clear-text stream, on which only STARTTLS is allowed.

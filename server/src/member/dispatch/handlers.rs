@@ -18,6 +18,7 @@ use eider_storage::AccountId;
 use eider_xmpp::stanza::{Kind, PresenceType};
 
 use super::Dispatcher;
+use crate::server::home_state;
 
 /// Spawns work that may wait, so that it delays neither later messages nor a move of its slot. The work's result is the reply. If
 /// it returns `None`, `receipt` is dropped, which reports a failure.
@@ -428,6 +429,12 @@ impl Handle<Dispatcher> for messages::Sessions {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let account = self.account.as_deref();
         receipt.answer(listing::local(&dispatcher.parts.sessions, account));
+    }
+}
+
+impl Handle<Dispatcher> for messages::LoginState {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home_state::local(&dispatcher.parts, &self.account));
     }
 }
 

@@ -101,7 +101,10 @@ impl Server {
             policy: Arc::new(Policy::new(&config)),
             admission: Arc::new(Admission::default()),
             attempts: Arc::new(Attempts::default()),
-            logins: LoginQueue::new(Box::new(|_| Box::pin(async { false })), Default::default()),
+            logins: LoginQueue::new(
+                Box::new(|_| Box::pin(async { Default::default() })),
+                Default::default(),
+            ),
             storage,
             revocations: Arc::default(),
             metrics: Arc::new(Metrics::new()),

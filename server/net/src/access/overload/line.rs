@@ -11,18 +11,27 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-/// Additional logins are refused at once.
-pub(super) const WAITING_MAX: usize = 2_000;
-const SHORT_LINE_MAX: usize = 32;
+pub(super) const SHORT_LINE_MAX: usize = 32;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-#[derive(Default)]
 pub(super) struct Line {
+    capacity: usize,
     /// By ticket, in order of arrival.
     waiting: Mutex<BTreeMap<u64, Arc<Notify>>>,
 }
 
 impl Line {
+    pub fn new(capacity: usize) -> Self {
+        Self {
+            capacity,
+            waiting: Mutex::default(),
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.waiting.lock().len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.waiting.lock().is_empty()
     }
@@ -47,7 +56,7 @@ impl Line {
 
     fn enter(&self, wake: Arc<Notify>) -> Option<Place<'_>> {
         let mut waiting = self.waiting.lock();
-        if waiting.len() >= WAITING_MAX {
+        if waiting.len() >= self.capacity {
             return None;
         }
 
@@ -97,7 +106,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_newest_go_first_until_the_line_is_short() {
-        let line = Line::default();
+        let line = Line::new(usize::MAX);
         let is_open = Cell::new(false);
         let order = RefCell::new(Vec::new());
         let log_in = async |number: usize| {

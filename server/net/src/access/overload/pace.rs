@@ -15,11 +15,18 @@ const HEADROOM: f64 = 1.5;
 const INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// Callers poll, so unused time is kept for this long.
 const SLACK: Duration = Duration::from_millis(20);
+/// More logins per second are a surge. So is a burst of `WINDOW` times as many.
+const SURGE_RATE: f64 = 25.0;
+/// The handshakes per second that are allowed beyond those for the expected logins.
+const SPARE_HANDSHAKE_RATE: f64 = 10.0;
+/// Connections that need not wait any longer are released at this rate, so that they are no new burst.
+const RELEASE_RATE: f64 = 500.0;
 
 pub(super) struct Pace {
     per_second: f64,
     admitted_at: Instant,
     next_at: Instant,
+    next_handshake_at: Instant,
 }
 
 impl Pace {
@@ -28,13 +35,22 @@ impl Pace {
             per_second: 0.0,
             admitted_at: now,
             next_at: now,
+            next_handshake_at: now,
         }
+    }
+
+    fn recent_rate(&self, now: Instant) -> f64 {
+        let elapsed = (now - self.admitted_at).as_secs_f64();
+        self.per_second * (-elapsed / WINDOW).exp()
+    }
+
+    pub fn is_surge(&self, now: Instant) -> bool {
+        self.recent_rate(now) > SURGE_RATE
     }
 
     /// Adds a login to the recent rate.
     pub fn count(&mut self, now: Instant) {
-        let elapsed = (now - self.admitted_at).as_secs_f64();
-        self.per_second = self.per_second * (-elapsed / WINDOW).exp() + 1.0 / WINDOW;
+        self.per_second = self.recent_rate(now) + 1.0 / WINDOW;
         self.admitted_at = now;
     }
 
@@ -48,6 +64,22 @@ impl Pace {
 
         let recent_interval = Duration::from_secs_f64(1.0 / (HEADROOM * self.per_second));
         self.next_at = self.next_at.max(now) + recent_interval.min(safe_interval).min(INTERVAL_MAX);
+        true
+    }
+
+    /// Counts the TLS handshake of a waiting connection if it is due.
+    pub fn try_handshake(&mut self, is_held: bool, now: Instant) -> bool {
+        if now + SLACK < self.next_handshake_at {
+            return false;
+        }
+
+        let rate = if is_held {
+            SPARE_HANDSHAKE_RATE + HEADROOM * self.recent_rate(now)
+        } else {
+            RELEASE_RATE
+        };
+        self.next_handshake_at =
+            self.next_handshake_at.max(now) + Duration::from_secs_f64(1.0 / rate);
         true
     }
 }

@@ -21,7 +21,12 @@ const GAIN_MIN: f64 = 1.1;
 const ARRIVAL: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
-const TEMPORARY_ERRORS: [&str; 2] = ["<temporary-auth-failure", "<resource-constraint"];
+/// The last is a connection that was closed instead of a handshake.
+const TEMPORARY_ERRORS: [&str; 3] = [
+    "<temporary-auth-failure",
+    "<resource-constraint",
+    "TLS: Connection reset",
+];
 
 /// How the attempts to log in have ended.
 #[derive(Debug, Clone, Default)]
