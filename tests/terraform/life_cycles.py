@@ -201,7 +201,7 @@ class LifeCycles(unittest.TestCase):
         for binary in ("arm64", "newer"):
             digest = hashlib.sha256((self.workspace.folder / binary).read_bytes()).hexdigest()
             machines.append(f'aws_s3_object.machine["machine/program/{digest}"]')
-        machine = ["aws_instance.main", "aws_s3_object.program[0]", "aws_volume_attachment.data", "aws_eip.main"]
+        machine = ["aws_instance.main", "aws_s3_object.program", "aws_volume_attachment.data", "aws_eip.main"]
         expected = [f"module.{name}.{address}" for name in self.clusters for address in machines]
         expected += [f"module.{name}.module.options.terraform_data.check" for name in self.deployments]
         plan = self.workspace.plan()

@@ -259,11 +259,11 @@ resource "aws_s3_object" "machine" {
   }
 }
 
+# Empty if the binary has a URL. `count` would change its address, which blocks `apply -target` for a deployment of 0.3.0.
 resource "aws_s3_object" "program" {
-  count  = length(module.binary.local_files)
   bucket = aws_s3_bucket.program.id
-  key    = local.files.program.key
-  source = var.binary
+  key    = try(local.files.program.key, "unused")
+  source = try(module.binary.local_files.program.source, null)
 
   # S3 refuses an object with more than ten tags.
   override_provider {
