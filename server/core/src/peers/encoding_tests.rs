@@ -260,21 +260,7 @@ fn rooms(lines: &mut Lines) {
         who: who(),
         room: bare("r@m"),
     });
-    lines.acked(messages::RoomOrder {
-        room: bare("r@m"),
-        order: Order::End(1, Some("s@m".into()), Some("why".into())),
-    });
-    lines.acked(messages::RoomOrder {
-        room: bare("r@m"),
-        order: Order::Set(
-            vec![("field".into(), "1".into())],
-            vec![("a@h".into(), "owner".into())],
-        ),
-    });
-    lines.acked(messages::RoomOrder {
-        room: bare("r@m"),
-        order: Order::Admit("a@h".into()),
-    });
+    room_orders(lines);
     lines.acked(messages::BanList {
         reader: "m".into(),
         list: "list".into(),
@@ -306,6 +292,24 @@ fn rooms(lines: &mut Lines) {
     lines.acked(messages::Missed {
         room: bare("r@m"),
         visitor: jid("b@far/2"),
+    });
+}
+
+fn room_orders(lines: &mut Lines) {
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::End(1, Some("s@m".into()), Some("why".into())),
+    });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Set(
+            vec![("field".into(), "1".into())],
+            vec![("a@h".into(), "owner".into())],
+        ),
+    });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Admit("a@h".into()),
     });
 }
 
