@@ -15,6 +15,8 @@ mod published;
 mod records;
 mod renewal_time;
 
+use std::collections::HashSet;
+
 use aws_lc_rs::digest;
 use eider_config::{Acme, Config};
 pub use orderer::run;
@@ -95,21 +97,21 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         .is_some_and(|first| first.name == host.name);
     let public = config.public_name.as_deref();
     let public = public.filter(|name| is_first && config.host(name).is_none());
-    for name in public
-        .into_iter()
-        .chain(further)
-        .chain(upload_domain)
-        .map(ascii)
-    {
-        if !names.contains(&name) {
-            names.push(name);
-        }
-    }
+    names.extend(
+        public
+            .into_iter()
+            .chain(further)
+            .chain(upload_domain)
+            .map(ascii),
+    );
     // Remote servers trust a service only if the certificate has the service's own name.
     if config.federation.enabled {
         names.extend(host.service_domains().map(|name| ascii(&name)));
         names.extend(config.components_of(&host.name).map(ascii));
     }
+
+    let mut seen = HashSet::new();
+    names.retain(|name| seen.insert(name.clone()));
     names
 }
 
@@ -119,4 +121,33 @@ fn domain_of(address: &str) -> Option<&str> {
     rest.split([':', '/'])
         .next()
         .filter(|name| !name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_config::Host;
+
+    use super::*;
+
+    #[test]
+    fn a_service_that_is_also_an_additional_name_is_ordered_once() {
+        let host = Host {
+            name: "example.org".to_owned(),
+            further_names: vec!["conference.example.org".to_owned()],
+            ..Host::default()
+        };
+        let config = Config {
+            hosts: vec![host],
+            ..Config::default()
+        };
+
+        assert_eq!(
+            names_of(&config, "example.org"),
+            [
+                "example.org",
+                "conference.example.org",
+                "pubsub.example.org"
+            ]
+        );
+    }
 }
