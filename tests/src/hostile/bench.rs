@@ -174,11 +174,13 @@ async fn warm_up(server: &Server) -> Result<()> {
     client.send(b"</stream:stream>").await
 }
 
-/// Resident memory of the server's process, KiB.
+/// The server's resident memory without its code, which the kernel pages in and out at any time.
 pub fn resident_kib(server: &Server) -> Result<u64> {
     let id = server.process_id().context("the server has no process")?;
     let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("RssAnon:"));
     let Some(line) = line else {
         bail!("the server has ended");
     };
