@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use tokio::task::block_in_place;
 
+use super::STORED_STANZAS;
 use super::capacity::LATENCY_MS;
 use super::crowd::Crowd;
 use crate::harness::Cluster;
@@ -43,7 +44,9 @@ impl Second {
         let (arrived, mut latencies) = crowd.meter.sample(Duration::from_secs(1));
         let p99_ms = latencies.percentile_ms(99.0).unwrap_or(f64::NAN);
         // People read a message within 600 ms, so some read markers are always outstanding.
-        let has_backlog = crowd.tally.counts().missing > i64::from(rate);
+        // A refused message is not sent again, so it stays missing, with its receipt and its marker.
+        let counts = crowd.tally.counts();
+        let has_backlog = counts.missing > i64::from(rate + STORED_STANZAS * counts.refused);
         Second {
             arrived,
             p99_ms,
