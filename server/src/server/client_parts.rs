@@ -82,7 +82,7 @@ impl Setup {
             admission,
             attempts: Arc::new(Attempts::default()),
             logins: LoginQueue::new(
-                home_state::ask(core.parts.clone()),
+                home_state::ask(core.parts.sessions.clone(), self.metrics.clone()),
                 self.metrics.sessions_catching_up.clone(),
             ),
             storage,

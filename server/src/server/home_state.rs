@@ -3,23 +3,24 @@
 use std::future::ready;
 use std::sync::Arc;
 
-use eider_c2s::session::SessionParts;
+use eider_base::metrics::Metrics;
 use eider_core::peers::{FeatureLevel, messages};
+use eider_core::sessions::Sessions;
 use eider_net::access::overload::{AskHome, HomeState};
 
-pub fn local(parts: &SessionParts, account: &str) -> HomeState {
+pub fn local(sessions: &Sessions, metrics: &Metrics, account: &str) -> HomeState {
     HomeState {
-        has_session: !parts.sessions.of(account).is_empty(),
-        catching_up: parts.metrics.sessions_catching_up.get(),
+        has_session: !sessions.of(account).is_empty(),
+        catching_up: metrics.sessions_catching_up.get(),
     }
 }
 
-pub(super) fn ask(parts: Arc<SessionParts>) -> AskHome {
+pub(super) fn ask(sessions: Arc<Sessions>, metrics: Arc<Metrics>) -> AskHome {
     Box::new(move |account| {
-        let peers = &parts.sessions.peers;
+        let peers = &sessions.peers;
         let slot = peers.slot(account);
         if peers.serves(slot) || !peers.all_support(FeatureLevel::V0_4) {
-            return Box::pin(ready(local(&parts, account)));
+            return Box::pin(ready(local(&sessions, &metrics, account)));
         }
 
         let account = account.to_owned();

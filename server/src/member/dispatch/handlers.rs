@@ -434,7 +434,12 @@ impl Handle<Dispatcher> for messages::Sessions {
 
 impl Handle<Dispatcher> for messages::LoginState {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home_state::local(&dispatcher.parts, &self.account));
+        let parts = &dispatcher.parts;
+        receipt.answer(home_state::local(
+            &parts.sessions,
+            &parts.metrics,
+            &self.account,
+        ));
     }
 }
 
