@@ -115,7 +115,8 @@ impl Session {
         let config = self.parts.config.borrow();
         let mut next = now + IDLE_INTERVAL;
         if let Some(since) = self.detached_at {
-            return next.min(self.waiting_deadline(since));
+            next = next.min(self.waiting_deadline(since));
+            return self.deadlines.next_wake(now, next);
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
         if let Some(at) = self.acks.next_send_at() {
