@@ -121,6 +121,7 @@ impl Pipeline {
             sides,
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
+
         let stanza = match self
             .check_sender(&outgoing, stanza)
             .and_then(|()| outgoing.apply_sender_rules(stanza))
@@ -131,6 +132,7 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
         }
+
         // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They
         // depend on the decision below and can replace it, so keep copies of the values that it consumes.
         let amp_input = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
@@ -142,6 +144,7 @@ impl Pipeline {
         if let Some((stanza, recipient)) = amp_input {
             next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
         }
+
         // The events for hooks are attached to the message, so that they are stored in the same commit.
         if let Next::Deliver(message) | Next::Commit(message) = &mut next {
             let is_offline = || destination.host().is_some() && !self.is_connected(to);
@@ -180,16 +183,20 @@ impl Pipeline {
         stanza: Stanza,
     ) -> Message {
         let is_storable = offline::storable(&stanza, stanza.message_type());
+        let resend_key = match out.sender {
+            Some(sender) if is_storable && rows.is_empty() => {
+                resend_key(sender.id, &stanza, eider_base::clock::timestamp())
+            }
+            _ => None,
+        };
+
         Message {
             carbons: Copies {
                 received: false,
                 ..copies(host, out, &stanza)
             },
             text: self.text_to_index(out, &rows, &stanza),
-            resend_key: out
-                .sender
-                .filter(|_| is_storable && rows.is_empty())
-                .and_then(|cache| resend_key(cache.id, &stanza, eider_base::clock::timestamp())),
+            resend_key,
             rows,
             ..Message::new(stanza, out.from.clone(), out.to.clone())
         }
@@ -205,6 +212,7 @@ impl Pipeline {
         if let Some(condition) = self.remote_domains.forbids(out.from, out.to) {
             return refuse(&stanza, condition);
         }
+
         let rows = match self.rows(host, out, None, &stanza, false) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
@@ -218,10 +226,10 @@ impl Pipeline {
             }),
             ..self.sender_side(host, out, rows, stanza)
         };
-        if !message.is_stored() {
-            Next::Deliver(message)
-        } else {
+        if message.is_stored() {
             Next::Commit(message)
+        } else {
+            Next::Deliver(message)
         }
     }
 
@@ -237,6 +245,7 @@ impl Pipeline {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
+
         let is_private = out.to.resource().is_some();
         let carbons = copies(host, out, &stanza);
         Next::Room(Message {
@@ -244,7 +253,7 @@ impl Pipeline {
                 sent: carbons.sent && is_private,
                 received: false,
             },
-            rows: rows.into_iter().filter(|_| is_private).collect(),
+            rows: if is_private { rows } else { SmallVec::new() },
             ..Message::new(stanza, out.from.clone(), out.to.clone())
         })
     }
@@ -267,6 +276,7 @@ impl Pipeline {
                 None
             }
         };
+
         // Remote users have no account on this server.
         let sender = match config.host(from.domain()) {
             Some(_) if sides != Sides::Recipient => find(from.bare_str(), &|| from.bare()),
@@ -276,6 +286,7 @@ impl Pipeline {
             Destination::Account(_) if sides != Sides::Sender => find(to.bare_str(), &|| to.bare()),
             _ => None,
         };
+
         if missing.is_empty() {
             Ok((sender, recipient))
         } else {
@@ -295,6 +306,7 @@ impl Pipeline {
         if to.is_none() && !is_anonymous {
             return refuse(&stanza, StanzaCondition::ServiceUnavailable);
         }
+
         let recipient = to.as_deref();
         if let Some(cached) = recipient {
             if self.refuses(out, cached, &stanza) {
@@ -303,6 +315,7 @@ impl Pipeline {
             // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
         }
+
         // A bot's hook takes the place of offline delivery. No session would ever pay its debts.
         let is_bot = recipient.is_some() && out.config.is_bot(out.to.bare_str());
         // This makes the recipient's row a debt even if a client is online, because it may fail before it acknowledges.
@@ -314,14 +327,19 @@ impl Pipeline {
             Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
+
         let mut rows = match self.rows(host, out, recipient, &stanza, store_offline) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
         let is_stored = rows.iter().any(|row| !row.outgoing);
-        let wake = with_push(host, recipient)
-            .filter(|_| !is_local_mention(out, &stanza))
-            .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
+        let wake = match with_push(host, recipient) {
+            Some(account) if !is_local_mention(out, &stanza) => {
+                Wake::for_message(account, &self.sessions, &stanza, is_stored)
+            }
+            _ => None,
+        };
+
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
         let is_online = reachable || recipients == Recipients::Resource;
@@ -329,15 +347,21 @@ impl Pipeline {
             // Do not archive a message with an expiry time, because an archive query would still return it after it has expired.
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
         }
-        let offline_row = rows.iter().find(|row| row.debt).filter(|_| !is_online);
-        let offline_account = offline_row.and_then(|row| Some((to?, row.archived)));
+
+        let mut owed = None;
         let mut over_offline_limit = false;
-        if let Some((cached, archived)) = &offline_account {
-            match within_offline_limits(out.config, cached, *archived, &stanza) {
-                Some(within) => over_offline_limit = !within,
+        if !is_online
+            && let Some(cached) = to
+            && let Some(debt) = rows.iter().find(|row| row.debt)
+        {
+            let bytes = stanza.as_bytes().len() as u64;
+            match within_offline_limits(out.config, &cached, debt.archived, bytes) {
+                Some(true) => owed = Some(Counted::new(cached, debt.archived, bytes)),
+                Some(false) => over_offline_limit = true,
                 None => return Next::LoadOwed(out.to.bare()),
             }
         }
+
         let text = self.text_to_index(out, &rows, &stanza);
         let resend_key = out.resend_key(&rows, &stanza);
         let message = Message {
@@ -346,11 +370,7 @@ impl Pipeline {
             rows,
             text,
             resend_key,
-            owed: offline_account
-                .filter(|_| !over_offline_limit)
-                .map(|(cached, archived)| {
-                    Counted::new(cached, archived, stanza.as_bytes().len() as u64)
-                }),
+            owed,
             over_offline_limit,
             wakes: Vec::from_iter(wake),
             ..Message::new(stanza, out.from.clone(), out.to.clone())
@@ -375,6 +395,7 @@ impl Pipeline {
         let mut rows = SmallVec::new();
         let is_archivable = hints::archivable(stanza);
         let to_self = recipient.is_some() && out.from.bare_str() == out.to.bare_str();
+
         if let (Some(sender), Some(sender_host)) = (out.sender, out.config.host(out.from.domain()))
             && !to_self
             && is_archivable
@@ -436,7 +457,8 @@ impl Pipeline {
 /// XEP-0280: which sides get carbon copies. Each side's host must have carbons enabled.
 fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
-    let sender_host = sender_host.filter(|_| out.sides != Sides::Recipient);
+    let sender_has_carbons = sender_host.is_some_and(|host| host.has(Feature::Carbons));
+
     // A privileged component can send a carbon from an account's bare JID. Such a message is not copied again.
     let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
     let copies = if out.from.is_bare() && is_copy() {
@@ -445,7 +467,7 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
         Copies::of(stanza)
     };
     Copies {
-        sent: copies.sent && sender_host.is_some_and(|host| host.has(Feature::Carbons)),
+        sent: copies.sent && sender_has_carbons && out.sides != Sides::Recipient,
         received: copies.received && host.has(Feature::Carbons),
     }
 }
@@ -456,9 +478,8 @@ fn within_offline_limits(
     config: &Config,
     cached: &CachedAccount,
     archived: bool,
-    stanza: &Stanza,
+    bytes: u64,
 ) -> Option<bool> {
-    let bytes = stanza.as_bytes().len() as u64;
     let limits = &config.limits;
     let (rows_max, bytes_max) = if archived {
         let quota = config.archive.quota_messages;
@@ -468,6 +489,7 @@ fn within_offline_limits(
     } else {
         (limits.offline_messages, limits.offline_bytes)
     };
+
     let limit = OfflineLimit {
         archived,
         rows_max: rows_max.into(),

@@ -323,7 +323,9 @@ impl Admission {
     /// Reports the use of the limits, and for those per address, the highest use.
     pub fn measure(&self, metrics: &Metrics, limits: &Limits) {
         let state = self.state.lock();
-        let (mut before_login, mut bytes, mut sessions) = (0, 0, 0);
+        let mut before_login = 0;
+        let mut bytes = 0;
+        let mut sessions = 0;
         for address in state.addresses.values() {
             before_login = address.before_login.max(before_login);
             bytes = address.bytes_before_login.max(bytes);

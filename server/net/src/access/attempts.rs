@@ -192,20 +192,15 @@ impl Attempts {
             ip: address,
             is_known,
         };
-        let is_full = |in_progress: u32, limit: u32, bound: u32| limit != 0 && in_progress >= bound;
-        let (per_account, per_address) = (limits.per_account, limits.per_address);
-        let (of_account, of_address) = (&state.accounts, &state.addresses);
-        if is_full(
-            of_account.in_progress(&account),
-            per_account,
-            limits.concurrent_per_account,
-        ) || is_full(
-            of_address.in_progress(&address),
-            per_address,
-            MAX_CONCURRENT_PER_ADDRESS,
-        ) {
+
+        let is_account_busy = limits.per_account != 0
+            && state.accounts.in_progress(&account) >= limits.concurrent_per_account;
+        let is_address_busy = limits.per_address != 0
+            && state.addresses.in_progress(&address) >= MAX_CONCURRENT_PER_ADDRESS;
+        if is_account_busy || is_address_busy {
             return Err(RETRY_DELAY);
         }
+
         state.accounts.begin(&account, limits.window, now);
         state.addresses.begin(&address, limits.window, now);
         drop(state);
@@ -250,7 +245,11 @@ impl State {
         let is_exempt = attempt.address.is_known && account.is_clean();
         let address = self.addresses.histories.get_mut(&attempt.address)?;
         let of_address = address.wait(limits.rate(limits.per_address), now);
-        of_account.max(of_address.filter(|_| !is_exempt))
+        if is_exempt {
+            of_account
+        } else {
+            of_account.max(of_address)
+        }
     }
 
     /// Counts a failure by account and address, and logs a warning when the count reaches `REPORT_THRESHOLD`.
@@ -258,7 +257,9 @@ impl State {
         if std::mem::replace(&mut attempt.is_counted_for_report, true) {
             return;
         }
-        let (account, address) = (&attempt.account.jid, attempt.address.ip);
+
+        let account = &attempt.account.jid;
+        let address = attempt.address.ip;
         let key = (account.clone(), address);
         if self.failure_counts.count(key, REPORT_WINDOW, now) == REPORT_THRESHOLD {
             tracing::warn!(
@@ -346,9 +347,13 @@ impl Attempt {
         if let Some(history) = state.addresses.histories.get_mut(&self.address) {
             history.count(failure, limits.rate(limits.per_address));
         }
-        let (mark, again) = (failure.mark, failure.repetitions);
-        state.share_result(self, now, Outcome::Wrong { mark, again });
+        let outcome = Outcome::Wrong {
+            mark: failure.mark,
+            again: failure.repetitions,
+        };
+        state.share_result(self, now, outcome);
         drop(state);
+
         // Only the first paced failure of a round delays its response, so that a client with several mechanisms does not time
         // out. Every paced failure extends the deadline for the retry. The response's delay is part of that wait, not added to
         // it.
@@ -372,9 +377,13 @@ impl Attempt {
         let history = state.accounts.histories.get_mut(&self.account)?;
         let repetitions = history.count_repetition(password, self.limits.window, now)?;
         state.count_for_report(self, now);
-        let (mark, again) = (password, repetitions);
-        state.share_result(self, now, Outcome::Wrong { mark, again });
+        let outcome = Outcome::Wrong {
+            mark: password,
+            again: repetitions,
+        };
+        state.share_result(self, now, outcome);
         drop(state);
+
         // This client reveals its password, so its retries are recognised and delayed here. It need not be expected back, which
         // would also make the account's other clients wait.
         self.expected_until = None;
@@ -401,7 +410,9 @@ impl Attempt {
     /// the address stay.
     pub fn succeeded(mut self, now: Instant) {
         self.expected_until = None;
-        let (account, address) = (&self.account.jid, self.address.ip);
+        let account = &self.account.jid;
+        let address = self.address.ip;
+
         let mut state = self.attempts.state.lock();
         if let Some(history) = state.accounts.histories.get_mut(&self.account) {
             history.clear_failures(now);

@@ -54,8 +54,10 @@ impl Barriers {
         let has_any =
             |host: &Host| host.isolated || !host.blocklist.is_empty() || !host.allowlist.is_empty();
         let is_used = config.hosts.iter().any(has_any);
+        let hosts: &[Host] = if is_used { &config.hosts } else { &[] };
+
         let mut domains = HashMap::new();
-        for host in config.hosts.iter().filter(|_| is_used) {
+        for host in hosts {
             let rules = Arc::new(HostRules {
                 is_isolated: host.isolated,
                 blocklist: host.blocklist.iter().cloned().collect(),
@@ -67,6 +69,7 @@ impl Barriers {
             // A host takes precedence over a service with the same domain, as in routing.
             domains.insert(host.name.clone(), rules);
         }
+
         *self.owners.write() = config.domain_owners();
         *self.domains.write() = domains;
         self.is_used.store(is_used, Ordering::Release);

@@ -98,10 +98,19 @@ impl Attempts {
             return;
         };
         let age = Duration::from_millis(age);
-        let Some(at) = now.checked_sub(age).filter(|_| age < KNOWN_ADDRESS_TTL) else {
+        if age >= KNOWN_ADDRESS_TTL {
+            return;
+        }
+        let Some(at) = now.checked_sub(age) else {
             return;
         };
-        let (address, known, what) = (report.address, report.known, report.what);
+
+        let AttemptReport {
+            address,
+            known,
+            what,
+            ..
+        } = report;
         // Applies the outcome to one history. It is used for the account's history, and below for the address's.
         let change = |history: &mut FailureHistory, limit| match what {
             Outcome::Wrong { mark, again } => {

@@ -85,9 +85,13 @@ impl FailureHistory {
     /// The time until the limit allows another failure; `None` if it does now.
     pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
         self.forget_expired(rate.window, now);
+        if rate.limit == 0 {
+            return None;
+        }
+
         // The limit is reached. The count drops below it when the failure at index `excess` expires.
         let excess = self.failures.len().checked_sub(rate.limit as usize)?;
-        let next = self.failures.get(excess).filter(|_| rate.limit != 0)?;
+        let next = self.failures.get(excess)?;
         Some(
             rate.window
                 .saturating_sub(now.saturating_duration_since(next.at)),
