@@ -514,7 +514,7 @@ impl Binding {
             let watch = self
                 .parts
                 .resends
-                .watch(account, unresumed, Instant::now(), time);
+                .check_for(account, unresumed, Instant::now(), time);
             *handle.resends.lock() = watch;
         }
         self.record_login_details(&handle);

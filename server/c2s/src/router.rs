@@ -1,5 +1,5 @@
-//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes. In a cluster, each address belongs to
-//! a *slot*, which is served by one member, its *home*. A `SlotGuard` keeps a slot from moving to another member.
+//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes.
+//! In a cluster, a `SlotGuard` keeps a slot from moving to another member.
 
 mod blocked;
 mod cross_member;

@@ -130,7 +130,7 @@ fn register(
     if let Some(account) = handle.account.filter(|_| has_handled_few) {
         let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
         *handle.resends.lock() =
-            (parts.resends).watch_saved(account, &lineage, Instant::now(), now);
+            (parts.resends).check_for_restored(account, &lineage, Instant::now(), now);
     }
     // `usize::MAX` lifts the limit on an account's sessions, because this session has already been admitted.
     if sessions

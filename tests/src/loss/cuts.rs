@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::Fault;
 use super::crowd::Crowd;
-use super::members::kill;
+use super::members::kill_and_restart;
 use crate::harness::network::{DATABASE, Network};
 use crate::harness::{Cluster, Server};
 
@@ -119,7 +119,7 @@ fn keeper_with_role(cluster: &Cluster, leads: bool) -> Result<usize> {
         let keeper = cluster.await_keeper()?;
         match leader(cluster)? {
             Some(leader) if (leader == keeper) == leads => return Ok(keeper),
-            Some(leader) => kill(cluster, &[leader])?,
+            Some(leader) => kill_and_restart(cluster, &[leader])?,
             None => std::thread::sleep(POLL_INTERVAL),
         }
         cluster.wait_until_fault_tolerant()?;

@@ -84,8 +84,7 @@ impl Proxies {
             .redirect(dialled.into(), target.into(), is_on)
             .await?;
         block_in_place(|| {
-            // Despite its name, `kill` also starts the members again.
-            members::kill(cluster, &cluster.running())?;
+            members::kill_and_restart(cluster, &cluster.running())?;
             cluster.await_balanced()
         })?;
         Ok(proxies)

@@ -247,7 +247,7 @@ fn kill_in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seede
         block_in_place(|| {
             std::thread::sleep(Duration::from_millis(1_000 + random.below(2_000)));
             crowd.note_event(&format!("member {member} is killed"));
-            kill(cluster, &[member])?;
+            kill_and_restart(cluster, &[member])?;
             cluster.await_balanced()?;
             cluster.wait_until_fault_tolerant()
         })?;
@@ -272,10 +272,10 @@ fn inject_once(
         let other = cluster.other_than(keeper);
         crowd.note_event(&format!("{}; the home was member {keeper}", fault.name()));
         match fault {
-            Fault::KeeperKilled => kill(cluster, &[keeper]),
-            Fault::OtherKilled => kill(cluster, &[other]),
-            Fault::KeeperAndOtherKilled => kill(cluster, &[keeper, other]),
-            Fault::AllKilled => kill(cluster, &all),
+            Fault::KeeperKilled => kill_and_restart(cluster, &[keeper]),
+            Fault::OtherKilled => kill_and_restart(cluster, &[other]),
+            Fault::KeeperAndOtherKilled => kill_and_restart(cluster, &[keeper, other]),
+            Fault::AllKilled => kill_and_restart(cluster, &all),
             Fault::RollingRestart => all.iter().try_for_each(|member| restart(cluster, *member)),
             Fault::KeeperFrozen => freeze(cluster, keeper),
             Fault::Cut(cut) => cuts::cut(cluster, cut, random),
@@ -291,8 +291,7 @@ fn inject_once(
     })
 }
 
-/// Kills members, and starts them again.
-pub fn kill(cluster: &Cluster, members: &[usize]) -> Result<()> {
+pub fn kill_and_restart(cluster: &Cluster, members: &[usize]) -> Result<()> {
     members
         .iter()
         .for_each(|member| cluster.members[*member].kill());

@@ -236,7 +236,7 @@ async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
 }
 
 /// A message waits for its recipient's frozen home until after its stream has closed, and the next stream resends it. Both copies
-/// then reach the *heir*, the member that takes over from the frozen one.
+/// then reach the frozen member's successor.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let authority = Authority::new()?;
@@ -248,7 +248,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     here.add_accounts(&user, PASSWORD).await?;
     pin(&cluster, REMOTE, keeper).await?;
     let mut first = open_remote_stream(&authority, here).await?;
-    // Before the heir takes over, it must fence the frozen member. This lock delays that.
+    // Before the successor takes over, it must fence the frozen member. This lock delays that.
     let mut database = PgConnection::connect(&cluster.dsn).await?;
     database
         .execute("BEGIN; LOCK TABLE member_fence IN EXCLUSIVE MODE")

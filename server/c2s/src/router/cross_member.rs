@@ -1,4 +1,4 @@
-//! Forwards stanzas to the cluster member that serves their addressee (its *home*), and handles them on that member.
+//! Forwards stanzas to their addressee's home, and handles them there.
 //!
 //! There are three pairs of functions. The first of each runs at the sender's home, and the second at the addressee's.
 //! `send_to_home` and `receive` carry messages for accounts and remote servers, `send_to_room_home` and `receive_for_room` carry

@@ -1,5 +1,5 @@
 //! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
-//! same writer and the same replies. In a cluster, they are first forwarded to the member that serves the addressee, its *home*.
+//! same writer and the same replies. In a cluster, they are first forwarded to the addressee's home.
 //!
 //! `peers.enter` returns a guard that keeps an address on this member or, as its error, the slot to forward to. `Turn::Admitted`
 //! tells the router that such a guard is already held, and `Turn::Now` that it is not. A sender has no session here, so the

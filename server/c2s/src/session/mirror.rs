@@ -76,18 +76,22 @@ impl Session {
         let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
             return;
         };
-        let (parts, now) = (&self.parts, eider_base::clock::timestamp());
-        // The resumption id names this session first, and then earlier ones that its client failed to resume. While the `watch`
+        let parts = &self.parts;
+        let now = eider_base::clock::timestamp();
+
+        // The resumption id names this session first, and then earlier ones that its client failed to resume. While the check
         // lasts, possible resends are compared with the stored messages of these sessions, so that none is stored twice.
         let lineage = parts.resumables.read(id);
-        let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
+        let mut check = parts
+            .resends
+            .check_for(account, lineage, Instant::now(), now);
         // The mirror's count of handled stanzas lags by at most `uncounted`. If the session has handled that many, the client can
         // resend only the latest messages of this session, so older messages and earlier sessions need no comparison.
         let uncounted = parts.config.borrow().limits.uncounted();
         if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
-            watch.limit_to_latest(uncounted);
+            check.limit_to_latest(uncounted);
         }
-        *self.handle.resends.lock() = watch;
+        *self.handle.resends.lock() = check;
 
         let missed = Missed {
             presence: orphaned.has_missed,
@@ -102,13 +106,14 @@ impl Session {
     pub(super) fn recent_failover(&self) -> Option<Orphaned> {
         let sm = self.sm.as_ref()?;
         let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
-        let mut watch = self.handle.resends.lock();
-        watch.forget_if_over(Instant::now());
-        // Whether duplicate detection still expects resends of this session's own messages.
-        let is_watched = own.is_some_and(|own| watch.failed().contains(&own));
-        let (sent, has_missed) = (sm.sent, false);
-        self.orphaned
-            .or(is_watched.then_some(Orphaned { sent, has_missed }))
+        let mut check = self.handle.resends.lock();
+        check.forget_if_over(Instant::now());
+        let expects_resends = own.is_some_and(|own| check.failed().contains(&own));
+        let resumed = Orphaned {
+            sent: sm.sent,
+            has_missed: false,
+        };
+        self.orphaned.or(expects_resends.then_some(resumed))
     }
 
     /// Waits for a pending confirmation from the mirror. Returns true if the wait has just ended, and false if none was pending.

@@ -282,7 +282,7 @@ impl Suspects {
     }
 
     /// Decides whether a new session's messages must be compared, and which of the `failed` sessions may have sent the originals.
-    fn watch(
+    fn check_for(
         &self,
         account: AccountId,
         mut failed: Lineage,
@@ -346,20 +346,20 @@ impl Resends {
     }
 
     /// The initial state for a new session. `failed` lists the sessions that its stream could not resume.
-    pub fn watch(
+    pub fn check_for(
         &self,
         account: AccountId,
         failed: Lineage,
         now: Instant,
         time: Timestamp,
     ) -> DuplicateCheck {
-        self.suspects.lock().watch(account, failed, now, time)
+        self.suspects.lock().check_for(account, failed, now, time)
     }
 
-    /// Like [`Resends::watch`], for a restored session. `lineage` is from its id, so the session itself comes first, followed by
+    /// Like [`Resends::check_for`], for a restored session. `lineage` is from its id, so the session itself comes first, followed by
     /// those that its stream had failed to resume. If the session began less than `CHECK_PERIOD` ago, its client may not have
     /// resent their messages yet, so the comparison starts again. An older session needs none.
-    pub fn watch_saved(
+    pub fn check_for_restored(
         &self,
         account: AccountId,
         lineage: &[Resumable],
@@ -368,7 +368,7 @@ impl Resends {
     ) -> DuplicateCheck {
         match lineage.split_first() {
             Some((own, failed)) if own.since >= time.minus_seconds(CHECK_PERIOD.as_secs()) => {
-                self.watch(account, failed.into(), now, time)
+                self.check_for(account, failed.into(), now, time)
             }
             _ => DuplicateCheck::Off,
         }
@@ -523,20 +523,20 @@ mod tests {
     fn checking_continues_during_a_database_outage() {
         let now = Instant::now();
         let suspects = Suspects::new(now, Timestamp(0));
-        let mut watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
+        let mut check = suspects.check_for(AccountId(1), Lineage::new(), now, Timestamp(1));
         let plain = stanza("<message from='a@h/1' to='b@h' id='1'/>");
         assert!(
-            !watch.may_be_resend(&plain, now),
+            !check.may_be_resend(&plain, now),
             "it has no name that counts"
         );
         let mut late = now + CHECK_PERIOD;
         for _ in 0..10 {
-            assert!(watch.may_be_resend(&stanza(SENT), late));
+            assert!(check.may_be_resend(&stanza(SENT), late));
             late += ATTEMPT_TIME;
-            watch.forget_if_over(late);
+            check.forget_if_over(late);
         }
-        watch.forget_if_over(late + ATTEMPT_TIME);
-        assert!(!watch.may_be_resend(&stanza(SENT), late));
+        check.forget_if_over(late + ATTEMPT_TIME);
+        assert!(!check.may_be_resend(&stanza(SENT), late));
     }
 
     #[test]
@@ -573,8 +573,8 @@ mod tests {
         let lineage = [begun("a@h/2", 30), begun("a@h/1", 10)];
         suspects.lost(one, Some(lineage[0]), now, minutes(60));
         let failed = |at| {
-            let watch = suspects.watch(one, lineage[..].into(), now, minutes(at));
-            watch.failed().len()
+            let check = suspects.check_for(one, lineage[..].into(), now, minutes(at));
+            check.failed().len()
         };
         assert_eq!((failed(45), failed(46)), (2, 1));
     }
@@ -583,19 +583,19 @@ mod tests {
     fn the_check_period_counts_from_the_start_of_the_session() {
         let now = Instant::now();
         let suspects = Suspects::new(now, Timestamp(0));
-        let watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
-        let DuplicateCheck::NotLoaded(suspicion) = watch else {
+        let check = suspects.check_for(AccountId(1), Lineage::new(), now, Timestamp(1));
+        let DuplicateCheck::NotLoaded(suspicion) = check else {
             panic!("everyone is suspect after a start");
         };
         assert!(!suspicion.is_over(now + CHECK_PERIOD));
         let later = now + CHECK_PERIOD + Duration::from_secs(1);
         assert!(suspicion.is_over(later));
-        let mut watch = DuplicateCheck::NotLoaded(suspicion);
-        watch.forget_if_over(now);
-        assert!(matches!(watch, DuplicateCheck::NotLoaded(_)));
-        watch.forget_if_over(later);
+        let mut check = DuplicateCheck::NotLoaded(suspicion);
+        check.forget_if_over(now);
+        assert!(matches!(check, DuplicateCheck::NotLoaded(_)));
+        check.forget_if_over(later);
         assert!(
-            matches!(watch, DuplicateCheck::Off),
+            matches!(check, DuplicateCheck::Off),
             "an idle session keeps nothing"
         );
     }

@@ -1,8 +1,8 @@
 //! Measures the cost of traffic between a cluster's members, and how throughput scales with their number.
 //!
-//! An account's or a room's *home* is the member that serves it. Here every client connects to its home; the scenario `hop`
-//! measures clients that connect to another member. Accounts are hashed to homes, so a cluster gets several times as many
-//! accounts as are needed, and the test picks those that have the homes it wants.
+//! Every client connects to its home; the scenario `hop` measures clients that connect to another member.
+//! Accounts are hashed to homes, so a cluster gets several times as many accounts as are needed, and the test picks those
+//! that have the homes it wants.
 //!
 //! For chat and for a room, the report gets two rows. In the baseline, `one home`, the people who talk to each other share a
 //! home. In the row `eider`, they have different homes. Presence has only the second row. These costs are measured without and
