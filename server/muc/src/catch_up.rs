@@ -122,7 +122,11 @@ impl Task {
             (DeliveryState::Inactive(step), _) if delivery::wakes(frame) => {
                 let read_position = ReadPosition { step, ..before };
                 let outcome = self
-                    .send_missed_notes(&to, read_position, Some((stanza, frame.position)))
+                    .send_missed_notes(
+                        &to,
+                        read_position,
+                        Some((stanza, frame.position.unwrap_or_default().0)),
+                    )
                     .await;
                 if outcome == CatchUp::Impossible || (outcome == CatchUp::Partial && is_lost) {
                     return self.apply(Event::Lost(to));

@@ -106,13 +106,15 @@ pub struct Undelivered {
 /// Whether a frame must be sent even to an inactive client (XEP-0352): it is archived, has content that a person would see, or
 /// cannot be sent later. Presence and chat states do not wake a client.
 pub fn wakes(frame: &Frame) -> bool {
-    frame.position > 0 || visible(&frame.forms.with_jid).is_some() || cannot_be_replayed(frame)
+    frame.position.is_some()
+        || visible(&frame.forms.with_jid).is_some()
+        || cannot_be_replayed(frame)
 }
 
 /// Whether a frame is a message that would be archived if the host allowed it. Such a message cannot be sent later.
 pub fn cannot_be_replayed(frame: &Frame) -> bool {
     let stanza = &frame.forms.with_jid;
-    frame.position == 0 && stanza.kind() == Kind::Message && hints::is_kept(stanza)
+    frame.position.is_none() && stanza.kind() == Kind::Message && hints::is_kept(stanza)
 }
 
 /// Broadcasts a frame to all occupants in the form that each may see, except those who block the sender (XEP-0191 §2.1). Returns
@@ -151,7 +153,8 @@ pub async fn broadcast(
         // A client that has just become inactive is still `Live`. It is returned as undelivered, and the caller changes its
         // state.
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
-        let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
+        let delivery =
+            is_live.then(|| Delivery::room(stanza.clone(), frame.position.unwrap_or_default().0));
         let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
         if let Some(Ok(())) = pushed {
             delivered += 1;

@@ -166,8 +166,8 @@ impl Room {
         self.notes.now.step += 1;
         let step = self.notes.now.step;
         // Only archived messages have a position. They are replayed from the archive.
-        if frame.position > 0 {
-            self.notes.now.position = frame.position;
+        if let Some(Position(position)) = frame.position {
+            self.notes.now.position = position;
             return before;
         }
         let stanza = &frame.forms.with_jid;

@@ -79,8 +79,8 @@ pub enum Event {
 pub struct Frame {
     /// The stanza with and without real JIDs.
     pub forms: Forms,
-    /// Its archive position, or 0 if it is not archived.
-    pub position: i64,
+    /// `None` if it is not archived.
+    pub position: Option<Position>,
     /// For a presence, the number of the broadcast that first announced its occupant ([`Occupant::joined_step`]); otherwise 0.
     pub joined_step: u64,
     /// The keys (numeric ids) of the sessions that do not get it.
@@ -185,7 +185,7 @@ impl Effects {
         let own = except.clients.iter().map(|client| client.handle.key);
         self.0.push(Effect::Broadcast(Frame {
             forms,
-            position: 0,
+            position: None,
             joined_step: except.joined_step,
             except: own.collect(),
         }));
@@ -193,11 +193,11 @@ impl Effects {
 
     /// Broadcasts a stanza that is not archived.
     pub fn broadcast(&mut self, stanza: Stanza) {
-        self.reflect(stanza, 0);
+        self.reflect(stanza, None);
     }
 
     /// Broadcasts a message that is stored at this archive position.
-    pub fn reflect(&mut self, stanza: Stanza, position: i64) {
+    pub fn reflect(&mut self, stanza: Stanza, position: Option<Position>) {
         self.0.push(Effect::Broadcast(Frame {
             forms: Forms {
                 with_jid: stanza.clone(),
@@ -416,7 +416,7 @@ impl Room {
             let max = self.history_max();
             self.history.push(&stanza, &self.jid, now, max);
         }
-        out.reflect(stanza.clone(), position.unwrap_or_default().0);
+        out.reflect(stanza.clone(), position);
         if to_archive {
             out.0.push(Effect::NotifyAbsent(stanza, position, now));
         }

@@ -78,7 +78,7 @@ impl Publication {
 /// The node of a broadcast. Affiliations are published separately, because occupants learn most of them from presence.
 fn node_of(frame: &Frame) -> Option<Node> {
     let stanza = &frame.forms.with_jid;
-    if frame.position > 0 {
+    if frame.position.is_some() {
         Some(Node::Messages)
     } else if stanza.kind() != Kind::Message || stanza.message_type() != MessageType::Groupchat {
         None
@@ -228,11 +228,11 @@ impl Task {
         };
         let message = &frame.forms.without_jid;
         let mut publication = Publication {
-            position: frame.position,
+            position: frame.position.unwrap_or_default().0,
             original: Some((message.clone(), room.real_sender(message))),
             ..Publication::new(node, room.event(node, message))
         };
-        if frame.position > 0
+        if frame.position.is_some()
             && let Some(named) = room.with_sender(message)
         {
             publication.with_jid = room.event(node, &named);
