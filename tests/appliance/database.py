@@ -73,7 +73,7 @@ class Database:
 
     def address_to_read(self) -> str:
         """For who looks at it beside the service, whose password may change."""
-        self.sql("CREATE USER reader PASSWORD 'reader' IN ROLE pg_read_all_data")
+        self.sql("DROP USER IF EXISTS reader", "CREATE USER reader PASSWORD 'reader' IN ROLE pg_read_all_data")
         return f"postgres://reader:reader@{self.address}:5432/{USER}?sslmode=require"
 
     def change_password(self, password: str) -> None:

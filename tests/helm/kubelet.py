@@ -13,7 +13,7 @@ ZONE = "zone-a"
 POD_NETWORK = "10.77.0.0/16"
 PAUSE_IMAGE = "localhost/pause:tests"
 CONTAINERD_SOCKET = Path("/run/containerd/containerd.sock")
-VOLUMES = 24
+VOLUMES = 48
 
 
 def write_json(file: Path, content: Object) -> Path:
