@@ -18,7 +18,7 @@ use eider_xmpp::{datetime, ns};
 use futures_util::future::join_all;
 
 use crate::access::{Affiliation, Rights, SubscriptionState};
-use crate::config::{ItemReply, NodeConfig, SendLast};
+use crate::config::{AccessModel, ItemReply, NodeConfig, SendLast};
 use crate::dispatch::Node;
 use crate::fan_out::stored;
 use crate::items::has_expired;
@@ -158,10 +158,10 @@ impl Engine {
             seen.insert(resource.clone());
             recipients.trusted.push(resource);
         }
-        let mut contacts = self.audience.contacts(service).await?;
-        contacts.retain(|contact| {
-            rights_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
-        });
+
+        let contacts = self
+            .auto_subscribed(call, config, &affiliations, &subscriptions)
+            .await?;
         // Query concurrently, because the contacts' sessions can be on other cluster members.
         let queries = contacts
             .iter()
@@ -199,6 +199,26 @@ impl Engine {
             }
         }
         Ok(recipients)
+    }
+
+    async fn auto_subscribed(
+        &self,
+        call: &Call<'_>,
+        config: &NodeConfig,
+        affiliations: &[PubsubRelation],
+        subscriptions: &[PubsubRelation],
+    ) -> Result<Vec<Contact>, Problem> {
+        // Bookmarks and read positions are private and change often, and a shared group can add thousands of contacts.
+        let is_own = |one: &PubsubRelation| one.jid == call.service.as_str();
+        if config.access_model == AccessModel::Whitelist && affiliations.iter().all(is_own) {
+            return Ok(Vec::new());
+        }
+
+        let mut contacts = self.audience.contacts(call.service).await?;
+        contacts.retain(|contact| {
+            rights_of(contact, affiliations, subscriptions, call.now).is_auto_subscribed(config)
+        });
+        Ok(contacts)
     }
 
     /// Whether an explicit subscription is active, wants notifications and is still allowed. Access is checked again, because the

@@ -45,6 +45,7 @@ impl Drop for Scratch {
 struct World {
     contacts: Vec<Contact>,
     online: HashMap<String, Vec<&'static str>>,
+    roster_reads: Arc<AtomicU64>,
 }
 
 impl World {
@@ -108,6 +109,7 @@ impl Audience for World {
         _: &'a BareJid,
     ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
         Box::pin(async move {
+            self.roster_reads.fetch_add(1, Ordering::Relaxed);
             let seeing = self
                 .contacts
                 .iter()

@@ -465,3 +465,26 @@ async fn a_blocked_contact_gets_no_notifications_or_items() {
         .await;
     assert_eq!(refusal(read).0, StanzaCondition::Forbidden);
 }
+
+#[tokio::test]
+async fn a_private_node_reads_the_roster_only_once_it_has_a_member() {
+    let phone = "juliet@capulet.lit/phone";
+    let nurse = "nurse@capulet.lit/chamber";
+    let world = World::default()
+        .contact("nurse@capulet.lit", true, &[])
+        .online(phone, &["diary"])
+        .online(nurse, &["diary"]);
+    let roster_reads = world.roster_reads.clone();
+    let service = Service::new(world).await;
+
+    let first = service
+        .publish("diary", "1", "access_model=whitelist")
+        .await;
+    assert_eq!(audience(&first.expect("published")), [phone]);
+    assert_eq!(roster_reads.load(Ordering::Relaxed), 0);
+
+    let member = "<affiliations node='diary'><affiliation jid='nurse@capulet.lit' affiliation='member'/></affiliations>";
+    service.owner_iq(phone, true, member).await.expect("added");
+    let second = service.publish("diary", "2", "").await;
+    assert_eq!(audience(&second.expect("published")), [phone, nurse]);
+}
