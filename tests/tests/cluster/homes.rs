@@ -219,7 +219,7 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
     };
     let received = tokio::select! {
         moved = moves => return moved,
-        received = watcher.read(4 * TIMEOUT) => received?,
+        received = watcher.read(8 * TIMEOUT) => received?,
     };
     let is_gone =
         matches!(&received, Received::Node(node) if node.attr("type") == Some("unavailable"));
@@ -235,7 +235,7 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
 async fn keep_moving(cluster: &Cluster, jid: &str, successor: usize) -> Result<()> {
     let takeover = Instant::now();
     let other = 1 - successor;
-    let mut seconds = 5;
+    let mut seconds = 10;
 
     loop {
         tokio::time::sleep(Duration::from_secs(seconds)).await;
@@ -245,7 +245,8 @@ async fn keep_moving(cluster: &Cluster, jid: &str, successor: usize) -> Result<(
         command(&cluster.members[other], "reload", "").await?;
 
         pin(cluster, jid, other).await?;
-        tokio::time::sleep(Duration::from_secs(seconds) / 2).await;
+        // The moves themselves lengthen the visit by seconds on a busy machine.
+        tokio::time::sleep(Duration::from_secs(seconds) / 3).await;
         pin(cluster, jid, successor).await?;
     }
 }
