@@ -141,7 +141,7 @@ impl Stalls {
             self.longest = stall;
             world.model.lock().longest_stall = stall;
         }
-        if stall > MAX_STALL {
+        if stall > MAX_STALL + world.model.lock().stall_allowance {
             let group: Vec<_> = members(group).collect();
             world.trace.violated(format!(
                 "nothing is committed for {stall:?}, while {group:?} are connected"

@@ -21,6 +21,9 @@ mod run {
     pub async fn a_slow_network_costs_nobody_a_lease(world: &World) {
         let delay = Duration::from_millis(300);
         world.network.set_latency(delay, delay);
+        // A new leader commits after three round trips: the pre-vote, the vote and its first entry.
+        world.model.lock().stall_allowance = 3 * 2 * delay;
+
         world.start_cluster(4).await;
         let stores =
             (0..4).filter_map(|number| Some((number, world.active_process(number)?.store)));

@@ -102,6 +102,8 @@ pub struct Model {
     pub committed_at: Instant,
     /// The longest time without a commit while a majority was connected.
     pub longest_stall: Duration,
+    /// How much longer than usual a stall may last, because the network is slow.
+    pub stall_allowance: Duration,
     /// The event of each revision, starting with revision 1.
     events: Vec<Event>,
     /// Each key's revisions and values. `None` is a removal.
@@ -152,6 +154,7 @@ impl Model {
             rules: MembershipRules::default(),
             committed_at: Instant::now(),
             longest_stall: Duration::ZERO,
+            stall_allowance: Duration::ZERO,
             events: Vec::new(),
             keys: BTreeMap::new(),
             values: BTreeMap::new(),
