@@ -34,7 +34,8 @@ async fn until_applied(server: &Server) -> Result<()> {
             (last, since) = (pending, Instant::now());
         }
         ensure!(since.elapsed() < 4 * TIMEOUT, "{shown:?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        // Each poll reads all members, which takes the server as long as updating several of them.
+        tokio::time::sleep(Duration::from_millis(100 + pending.unwrap_or(0))).await;
     }
 }
 
