@@ -311,24 +311,24 @@ class OneMachine(unittest.TestCase):
         """Follows the manual, in another zone than the default."""
         workspace, ec2 = self.enterContext(Workspace()), emulator.client("ec2")
         inputs = {"source": ONE_MACHINE, "availability_zone": f"{emulator.REGION}b"}
-        workspace.deploy({"restored": inputs})
+        workspace.deploy({"restored-one": inputs})
         workspace.apply()
-        old = workspace.output("restored")["data_volume"]
+        old = workspace.output("restored-one")["data_volume"]
         snapshot = ec2.create_snapshot(VolumeId=old)["SnapshotId"]
-        workspace.deploy({"restored": inputs | {"restore_snapshot": snapshot}})
+        workspace.deploy({"restored-one": inputs | {"restore_snapshot": snapshot}})
         [error] = workspace.diagnostics("plan")
         self.assertIn("already has one", error)
 
-        workspace.tofu("state", "rm", "module.restored.aws_ebs_volume.data")
+        workspace.tofu("state", "rm", "module.restored-one.aws_ebs_volume.data")
         workspace.apply()
-        new = workspace.output("restored")["data_volume"]
+        new = workspace.output("restored-one")["data_volume"]
         [volume] = ec2.describe_volumes(VolumeIds=[new])["Volumes"]
         self.assertEqual((volume["SnapshotId"], volume["AvailabilityZone"]), (snapshot, inputs["availability_zone"]))
-        instance = workspace.resources("aws_instance", "restored")["main"]
+        instance = workspace.resources("aws_instance", "restored-one")["main"]
         self.assertEqual([one["InstanceId"] for one in volume["Attachments"]], [instance["id"]])
         self.assertIn(new.replace("-", ""), instance["user_data"])
 
-        workspace.deploy({"restored": inputs})
+        workspace.deploy({"restored-one": inputs})
         plan = workspace.plan()
         self.assertEqual(changes(plan), {}, explain(plan))
         # The old volume is still there, and detached.

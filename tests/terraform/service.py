@@ -71,7 +71,10 @@ class Workspace:
         (self.root / "terraform.tfvars.json").write_text(json.dumps(variables))
 
     def deploy(self, deployments: dict[str, dict[str, Any]], **provider: Any) -> None:
-        """Calls a module for each name, as NAME.example.org. They share one run, because the provider starts slowly."""
+        """Calls a module for each name, as NAME.example.org. They share one run, because the provider starts slowly.
+
+        All tests share one hosted zone, so no two may apply the same name: the provider would wait forever for its records.
+        """
         common = {"source": CLUSTER, "zone_id": emulator.hosted_zone(), "agree_terms": True}
         common["binary"] = program(self.folder / "arm64", ARM64)
         modules = {name: common | {"domain": f"{name}.example.org"} | more for name, more in deployments.items()}
