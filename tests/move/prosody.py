@@ -1,6 +1,8 @@
 """Prosody as the old server."""
 
+import contextlib
 import os
+import subprocess
 from pathlib import Path
 
 from ejabberd import DATABASE_PORT, Database
@@ -49,6 +51,13 @@ class Files(Source):
             run(*self.command("prosodyctl", "register", user, DOMAIN, PASSWORD))
         self.spawn(*self.command("prosody", "-F"))
         self.wait_for_port(OLD_ADDRESS, 5222)
+
+    def stop(self) -> None:
+        """Prosody 0.12 sleeps through a signal that arrives just before it polls. A second one wakes it."""
+        self.process.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(15)
+        super().stop()
 
     def export(self) -> list[str | Path]:
         return [self.data]
