@@ -267,6 +267,8 @@ impl Installation {
         let mut command = self.erl();
         // `+K true` enables kernel polling, and `+P` is the limit on Erlang processes.
         command.args(["-noinput", "+K", "true", "+P", "250000"]);
+        // Schedulers that spin while they wait would count as CPU time, and would take it from the database and the clients.
+        command.args(["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"]);
         command
             .args(["-mnesia", "dir"])
             .arg(format!("\"{}\"", directory.join("mnesia").display()));

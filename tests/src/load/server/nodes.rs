@@ -42,8 +42,6 @@ impl Node {
              -kernel inet_dist_use_interface {{127,0,0,{number}}}"
         );
         command.args(arguments.split(' '));
-        // Schedulers that spin while they wait would count as CPU time, and would take it from the other nodes.
-        command.args(["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"]);
         Ok(())
     }
 }
