@@ -16,6 +16,12 @@ use super::scram::{Exchange, Hash, KeyCache};
 
 /// The default resource.
 pub const RESOURCE: &str = "load";
+/// The last is a connection that was closed instead of a handshake.
+const TEMPORARY_ERRORS: [&str; 3] = [
+    "<temporary-auth-failure",
+    "<resource-constraint",
+    "TLS: Connection reset",
+];
 
 /// The features that a client enables after login.
 #[derive(Debug, Clone, Copy)]
@@ -243,6 +249,12 @@ impl Clients {
         let connections = connections.into_iter();
         connections.map(|c| c.context("a login failed")).collect()
     }
+}
+
+/// Whether a login failed because the server is busy.
+pub fn is_temporary(error: &anyhow::Error) -> bool {
+    let text = format!("{error:#}");
+    TEMPORARY_ERRORS.iter().any(|tag| text.contains(*tag))
 }
 
 /// Logs in each account at its own endpoint, 16 at a time within `limit`. Returns the JIDs and connections in the same order.

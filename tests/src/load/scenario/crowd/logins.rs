@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::fuzz::Random;
 use crate::load::app::{App, CIRCLE};
-use crate::load::client::Clients;
+use crate::load::client::{Clients, is_temporary};
 use crate::load::server::Distant;
 
 /// The search for the best rate ends when twice the concurrency gains less than this factor.
@@ -21,12 +21,6 @@ const GAIN_MIN: f64 = 1.1;
 const ARRIVAL: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(15);
-/// The last is a connection that was closed instead of a handshake.
-const TEMPORARY_ERRORS: [&str; 3] = [
-    "<temporary-auth-failure",
-    "<resource-constraint",
-    "TLS: Connection reset",
-];
 
 /// How the attempts to log in have ended.
 #[derive(Debug, Clone, Default)]
@@ -97,11 +91,6 @@ impl Device {
             pause = PAUSE_MAX.min(pause * 2);
         }
     }
-}
-
-fn is_temporary(error: &anyhow::Error) -> bool {
-    let text = format!("{error:#}");
-    TEMPORARY_ERRORS.iter().any(|tag| text.contains(*tag))
 }
 
 /// The clients stop when this value is dropped.

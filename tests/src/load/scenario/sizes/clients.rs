@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::super::room;
-use crate::load::client::{Clients, shown};
+use crate::load::client::{Clients, Features, is_temporary, shown};
 use crate::load::connection::{Connection, Management};
 use crate::load::scanner::{attribute, contains, text_after};
 
@@ -15,6 +15,7 @@ use crate::load::scanner::{attribute, contains, text_after};
 const AT_ONCE: usize = 256;
 /// How long one client may take for its part of a phase.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(300);
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(2);
 
 /// Runs the work of many clients, and returns their results in order.
 pub async fn run_all<T, F>(work: impl Iterator<Item = F>) -> Result<Vec<T>>
@@ -28,6 +29,24 @@ where
         outcome.with_context(|| format!("client {number}"))
     });
     tasks.buffered(AT_ONCE).try_collect().await
+}
+
+/// So many clients saturate the members, which then ask some to try again later.
+async fn until_admitted<T, F>(attempt: impl Fn() -> F) -> Result<T>
+where
+    F: Future<Output = Result<T>>,
+{
+    loop {
+        match attempt().await {
+            Err(error) if is_temporary(&error) => {}
+            outcome => return outcome,
+        }
+        tokio::time::sleep(PAUSE_AFTER_REFUSAL).await;
+    }
+}
+
+pub async fn log_in(clients: &Clients, account: u32, enable: Features) -> Result<Connection> {
+    until_admitted(|| clients.login(account, enable)).await
 }
 
 /// A message with this number.
@@ -86,7 +105,7 @@ pub async fn disconnect(mut connection: Connection) -> Result<Management> {
 
 /// Resumes a session, which must still exist.
 pub async fn resume(clients: &Clients, account: u32, old: &Management) -> Result<Connection> {
-    let (connection, has_resumed) = clients.resume(account, old).await?;
+    let (connection, has_resumed) = until_admitted(|| clients.resume(account, old)).await?;
     ensure!(has_resumed, "account {account} could not resume");
     Ok(connection)
 }

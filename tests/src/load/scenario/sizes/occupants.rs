@@ -4,7 +4,7 @@
 use anyhow::{Context, Result};
 
 use super::super::room;
-use super::clients::{disconnect, fetch, join, message, read, resume, run_all};
+use super::clients::{disconnect, fetch, join, log_in, message, read, resume, run_all};
 use super::{Trial, add_accounts, clients_of};
 use crate::load::client::Features;
 use crate::load::connection::Connection;
@@ -24,7 +24,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let visits = away.clone().map(|account| {
         let (clients, room) = (clients_of(members, account), room.clone());
         async move {
-            let mut connection = clients.login(account, Features::ALL).await?;
+            let mut connection = log_in(&clients, account, Features::ALL).await?;
             join(&mut connection, &room, account).await?;
             disconnect(connection).await
         }
@@ -33,7 +33,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
 
     let logins = connected.clone().map(|account| {
         let clients = clients_of(members, account);
-        async move { clients.login(account, Features::ALL).await }
+        async move { log_in(&clients, account, Features::ALL).await }
     });
     let joins = connected.clone().zip(run_all(logins).await?);
     let joins = joins.map(|(nick, mut connection)| {

@@ -4,7 +4,7 @@ use anyhow::Result;
 use tokio::task::block_in_place;
 
 use super::super::room;
-use super::clients::{disconnect, join, message, read, resume, run_all};
+use super::clients::{disconnect, join, log_in, message, read, resume, run_all};
 use super::{Trial, add_accounts, clients_of, fill};
 use crate::load::client::Features;
 use crate::load::connection::Connection;
@@ -29,7 +29,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let creations = (0..CREATED).map(|account| {
         let clients = clients_of(members, account);
         async move {
-            let mut connection = clients.login(account, Features::LOGIN).await?;
+            let mut connection = log_in(&clients, account, Features::LOGIN).await?;
             room::create(
                 &mut connection,
                 &format!("new{account}@{ROOMS}"),
@@ -45,7 +45,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let visits = (0..clients).map(|account| {
         let clients = clients_of(members, account);
         async move {
-            let mut connection = clients.login(account, Features::ALL).await?;
+            let mut connection = log_in(&clients, account, Features::ALL).await?;
             for room in rooms_of(account) {
                 join(&mut connection, &room, account).await?;
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::task::block_in_place;
 
-use super::clients::{disconnect, fetch, message, ping, run_all};
+use super::clients::{disconnect, fetch, log_in, message, ping, run_all};
 use super::{Trial, add_accounts, clients_of, settled};
 use crate::load::client::Features;
 use crate::load::connection::Management;
@@ -26,7 +26,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     add_accounts(members, size + SENDERS)?;
     let logins = (0..size).map(|account| {
         let clients = clients_of(members, account);
-        async move { disconnect(clients.login(account, Features::ALL).await?).await }
+        async move { disconnect(log_in(&clients, account, Features::ALL).await?).await }
     });
     let title = ("login", "sessions, each then disconnected and resumable");
     let resumable = trial.phase(title, size, run_all(logins)).await?;
@@ -67,7 +67,7 @@ async fn send(members: &Members, first: u32, accounts: &[u32], number: u32) -> R
     let senders = (first..).zip(shares).map(|(sender, share)| {
         let (clients, share) = (clients_of(members, sender), share.to_vec());
         async move {
-            let mut connection = clients.login(sender, Features::LOGIN).await?;
+            let mut connection = log_in(&clients, sender, Features::LOGIN).await?;
             for window in share.chunks(WINDOW) {
                 for account in window {
                     connection.push_stanza(&message(&clients.jid(*account), "chat", number));
