@@ -80,8 +80,8 @@ pub struct RoomClient {
     pub received: Vec<Message>,
     /// Messages that one session received live more than once.
     pub duplicates_in_session: Vec<Message>,
-    /// How it learned of each removal from the room while its session was alive.
-    pub removal_stanzas: Vec<String>,
+    /// How it learned of each removal from the room while its session was alive, with the events and faults before that.
+    pub removals: Vec<String>,
     /// Its events, each with the number of messages received by then.
     pub events: Vec<(usize, String)>,
     record: Record,
@@ -244,8 +244,9 @@ impl RoomClient {
     }
 
     fn rejoin_after_removal(&mut self, removal: &[u8]) -> Option<String> {
-        self.removal_stanzas
-            .push(String::from_utf8_lossy(removal).into_owned());
+        let stanza = String::from_utf8_lossy(removal);
+        let history = self.record.describe(self.account);
+        self.removals.push(format!("{stanza}; {history}"));
         Some(self.join_request())
     }
 }

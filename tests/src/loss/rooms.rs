@@ -271,8 +271,8 @@ fn judge_room_client(verdict: &mut Verdict, room_client: &RoomClient, archive: &
             "never delivered to {location}, after {received_before} messages: {message:?}\n        {events}"
         ));
     }
-    for stanza in &room_client.removal_stanzas {
+    for removal in &room_client.removals {
         verdict.removed +=
-            verdict.report(format!("{location} was removed from the room: {stanza}"));
+            verdict.report(format!("{location} was removed from the room: {removal}"));
     }
 }
