@@ -116,6 +116,7 @@ pub struct View {
     pub homes: Vec<Run>,
     /// The successor of each slot: the run that takes it over if its home fails.
     pub successors: Vec<Run>,
+    pub close_counts: CloseCounts,
     /// This member's run, and the live runs that have announced whether they are ready to take slots.
     pub runs: BTreeSet<Run>,
 }
@@ -126,6 +127,7 @@ impl Default for View {
             revision: 0,
             homes: vec![NOBODY; ALL_SLOTS],
             successors: vec![NOBODY; ALL_SLOTS],
+            close_counts: CloseCounts::default(),
             runs: BTreeSet::new(),
         }
     }
@@ -140,6 +142,39 @@ impl View {
     /// The run that takes over a slot if its home fails.
     pub fn successor(&self, slot: Slot) -> Run {
         self.successors[slot.index()]
+    }
+}
+
+/// How often each slot has been closed for a move, modulo 256.
+///
+/// Closing a slot makes its rooms forget their sessions. Comparing the homes in two views does not always show that: the move may
+/// have been cancelled, or the slot may have moved away and back in between.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CloseCounts(Vec<u8>);
+
+impl Default for CloseCounts {
+    fn default() -> CloseCounts {
+        CloseCounts(vec![0; ALL_SLOTS])
+    }
+}
+
+impl CloseCounts {
+    pub fn of(&self, slot: Slot) -> u8 {
+        self.0[slot.index()]
+    }
+
+    pub fn increment(&mut self, slot: Slot) {
+        self.0[slot.index()] = self.of(slot).wrapping_add(1);
+    }
+
+    /// One byte for each slot.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    /// Reads the counts from the start of `bytes`. `None` if there are too few.
+    pub fn from_bytes(bytes: &[u8]) -> Option<CloseCounts> {
+        Some(CloseCounts(bytes.get(..ALL_SLOTS)?.to_vec()))
     }
 }
 

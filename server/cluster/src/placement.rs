@@ -105,6 +105,7 @@ impl ClusterSnapshot {
             successors: Slot::all()
                 .map(|slot| candidates.successor(slot, next_keeper))
                 .collect(),
+            close_counts: self.table.close_counts.clone(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
         }
     }

@@ -1,13 +1,14 @@
 //! The slot table: the record in the Raft store that says which run is the home of each slot.
 //!
 //! In memory, the slots of *names* (accounts and rooms; there are `SLOTS`) come first, then `Slot::KEEPER`, then those of remote
-//! domains. The entry of `Slot::KEEPER` is always `KEEPERS`, and is not stored. The entries for domain slots are encoded after
-//! everything else. A table that an older version stored may lack them.
+//! domains. The entry of `Slot::KEEPER` is always `KEEPERS`, and is not stored. The encoding ends with the entries for
+//! domain slots, and then the close counts unless all are zero. A table that an older version stored may lack either part, and
+//! such a version ignores the parts that it does not know.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use eider_base::slots::{ALL_SLOTS, DOMAIN_SLOTS, Run, SLOTS, Slot};
+use eider_base::slots::{ALL_SLOTS, CloseCounts, DOMAIN_SLOTS, Run, SLOTS, Slot};
 use serde::{Deserialize, Serialize};
 
 /// The table's key in the Raft store.
@@ -30,6 +31,8 @@ pub struct Table {
     pub leaving: BTreeSet<Run>,
     /// Runs that are fenced (refused by the database) or have shut down cleanly, but whose leases have not expired yet.
     pub fenced: BTreeSet<Run>,
+    #[serde(skip)]
+    pub close_counts: CloseCounts,
 }
 
 impl Default for Table {
@@ -39,6 +42,7 @@ impl Default for Table {
             pins: BTreeMap::new(),
             leaving: BTreeSet::new(),
             fenced: BTreeSet::new(),
+            close_counts: CloseCounts::default(),
         }
     }
 }
@@ -51,17 +55,26 @@ impl Table {
         names.homes.truncate(SLOTS);
         let pins = names.pins.split_off(&Slot::KEEPER);
         let bytes = postcard::to_extend(&(names, homes, pins), vec![VERSION]);
-        bytes.expect("lists know their lengths").into()
+        let mut bytes = bytes.expect("lists know their lengths");
+
+        if self.close_counts != CloseCounts::default() {
+            bytes.extend_from_slice(self.close_counts.as_bytes());
+        }
+        bytes.into()
     }
 
     /// Decodes a table. `None` if a newer version wrote it.
     pub fn decode(bytes: &[u8]) -> Option<Table> {
         let bytes = bytes.strip_prefix(&[VERSION])?;
         let (mut table, rest): (Table, _) = postcard::take_from_bytes(bytes).ok()?;
-        let (homes, pins): (Vec<Run>, Pins) = match rest {
-            [] => (vec![KEEPERS; DOMAIN_SLOTS], Pins::new()),
-            rest => postcard::from_bytes(rest).ok()?,
+        let ((homes, pins), rest) = match rest {
+            [] => ((vec![KEEPERS; DOMAIN_SLOTS], Pins::new()), rest),
+            rest => postcard::take_from_bytes(rest).ok()?,
         };
+        if !rest.is_empty() {
+            table.close_counts = CloseCounts::from_bytes(rest)?;
+        }
+
         let is_whole = (table.homes.len(), homes.len()) == (SLOTS, DOMAIN_SLOTS);
         table.homes.extend([KEEPERS].into_iter().chain(homes));
         table.pins.extend(pins);
@@ -129,6 +142,11 @@ mod tests {
             b"\x01\x81\x20\x03\x01x",
         ];
         assert_eq!(table.encode(), pinned.concat());
-        assert_eq!(Table::decode(&pinned.concat()), Some(table));
+        assert_eq!(Table::decode(&pinned.concat()).as_ref(), Some(&table));
+
+        table.close_counts.increment(name.expect("a slot"));
+        let with_counts = [&pinned.concat()[..], &[1], &[0; 4352]].concat();
+        assert_eq!(table.encode(), with_counts);
+        assert_eq!(Table::decode(&with_counts), Some(table));
     }
 }

@@ -16,7 +16,7 @@ use bytes::{Buf, Bytes};
 use eider_base::slots::{Run, Slots, View};
 use eider_base::{slots, tasks};
 use eider_cluster::{KeeperElection, Serving, SlotReadiness, Version, WireEnd};
-use eider_core::peers::{Peers, Pipe};
+use eider_core::peers::{FeatureLevel, Peers, Pipe};
 use eider_net::stream::Transport;
 use eider_storage::Timestamp;
 use futures_util::future::BoxFuture;
@@ -343,6 +343,10 @@ impl Serving for Member {
             Some(part) if part.takes && details.unheard.is_empty() => SlotReadiness::Ready,
             Some(_) => SlotReadiness::NotReady,
         }
+    }
+
+    fn all_support_close_counts(&self) -> bool {
+        self.peers.all_support(FeatureLevel::V0_4)
     }
 
     fn open(self: Arc<Self>, slots: Slots, live_runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {

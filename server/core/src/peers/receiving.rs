@@ -37,8 +37,8 @@ pub trait MessageHandler: Send + Sync {
     /// Delivers a stanza that `run` has sent to the local session `key`. Must not block.
     fn pushed(&self, run: Run, key: u64, push: &Push);
 
-    /// Reports the slots that get a new home, and the runs that have died. Returns the messages that the new homes must receive
-    /// before all others. Must not block.
+    /// Reports the slots that get a new home or reopen, and the runs that have died. Returns the messages that the slots' homes
+    /// must receive before all others. Must not block.
     fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
 
     /// Reports the slots that have a new successor. Must not block.

@@ -96,7 +96,8 @@ impl Peers {
         if let Some(handler) = shared.handler().filter(|_| !successors.is_empty()) {
             handler.successors_changed(&successors);
         }
-        // These slots closed and reopened here, which other members cannot see from the view.
+        // These slots closed and reopened here. The view does not show that while a member is older than 0.4.0. A member may also
+        // have learned of a seat only after its view had changed.
         let reopened = opened
             .iter()
             .filter(|slot| before.home(**slot) == shared.own);
@@ -217,10 +218,12 @@ impl Peers {
 }
 
 impl Shared {
-    /// The slots that have a new home, and those that have a new successor.
+    /// The slots that have a new home or have reopened at the same one, and those that have a new successor.
     fn changed_slots(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
         let homes = Slot::all().filter(|slot| {
-            let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
+            let has_moved = before.home(*slot) != now.home(*slot);
+            let was_closed = before.close_counts.of(*slot) != now.close_counts.of(*slot);
+            let is_new = (has_moved || was_closed) && now.home(*slot) != NOBODY;
             is_new || opened.contains(slot)
         });
         let successors = Slot::all().filter(|slot| before.successor(*slot) != now.successor(*slot));
