@@ -20,6 +20,7 @@ mod partitions;
 mod presence;
 mod pubsub;
 mod push;
+mod rooms;
 mod scaling;
 
 use std::path::PathBuf;

@@ -144,9 +144,7 @@ impl Task {
             Work::Awake(client) => self.wake(&client).await,
             Work::Read(client, missed) => self.send_missed_page(&client, missed).await,
             Work::Rejoin(client, address, position) => {
-                // As at a join, record whether broadcasts must be checked against this client's block list.
-                delivery::note_blocks(&self.shared.cache, &client).await;
-                self.rejoin(&client, &address, position)
+                self.rejoin(&client, &address, position).await
             }
             // A follower is a session of a subscriber (MUC/Sub).
             Work::Follower(job) => {
@@ -160,6 +158,7 @@ impl Task {
             Work::Event(_)
             | Work::MaybeResent(..)
             | Work::RetractPage(_)
+            | Work::RetryLoad
             | Work::Reload
             | Work::Close => Effects::default(),
         }

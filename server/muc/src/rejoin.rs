@@ -20,13 +20,13 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
-use crate::nick;
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::{Rooms, Shared};
 use crate::stored_occupants::FederatedUsers;
 use crate::task::{Job, RoomState, Task, Work};
+use crate::{delivery, nick};
 
 /// How long an occupant stays in the room after its session's home has failed.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
@@ -36,6 +36,13 @@ const TIMER_SLACK: Duration = Duration::from_secs(1);
 const REJOIN_WINDOW: Duration = Duration::from_secs(120);
 /// A room with this many queued reports is loaded without waiting for its turn at the database.
 const REPORTS_MAX: usize = 1_024;
+
+/// A session's report that it is the occupant `address`, and has received the room's archive up to `position`.
+pub(crate) struct SeatReport {
+    pub session: Arc<SessionHandle>,
+    pub address: Jid,
+    pub position: i64,
+}
 
 impl Room {
     /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
@@ -125,7 +132,7 @@ impl Task {
     pub(crate) fn must_wait_to_load(&self, job: &Job) -> bool {
         matches!(
             (&job.work, &self.state),
-            (Work::Rejoin(..), RoomState::Unloaded(_))
+            (Work::Rejoin(..) | Work::RetryLoad, RoomState::Unloaded(_))
         ) && self.committing.is_empty()
     }
 
@@ -158,7 +165,7 @@ impl Task {
         let loaded = self.load(None).await;
         drop(turn);
         match loaded {
-            Ok(effects) => self.run_all_effects(effects, &mut None).await,
+            Ok(effects) => self.finish_loading(effects).await,
             Err(error) => return self.refuse_waiting(jobs, &error).await,
         }
         for job in jobs {
@@ -166,14 +173,37 @@ impl Task {
         }
     }
 
+    /// Keeps a report until the room can be loaded. If it were queued again, the session's next stanza could overtake it, and
+    /// would be refused as coming from outside the room.
+    pub(crate) fn postpone_report(&mut self, report: SeatReport) {
+        if self.postponed_reports.is_empty() {
+            self.retry_later(Work::RetryLoad);
+        }
+        self.postponed_reports.push(report);
+    }
+
+    /// Carries out the effects of loading the room, and handles the reports that have waited for it.
+    pub(crate) async fn finish_loading(&mut self, effects: Effects) {
+        self.run_all_effects(effects, &mut None).await;
+
+        for report in std::mem::take(&mut self.postponed_reports) {
+            let effects = self
+                .rejoin(&report.session, &report.address, report.position)
+                .await;
+            self.run_all_effects(effects, &mut None).await;
+        }
+    }
+
     /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one. A
     /// subscriber's session reports the room's bare address.
-    pub(crate) fn rejoin(
+    pub(crate) async fn rejoin(
         &mut self,
         session: &Arc<SessionHandle>,
         address: &Jid,
         position: i64,
     ) -> Effects {
+        // As at a join, record whether broadcasts must be checked against this client's block list.
+        delivery::note_blocks(&self.shared.cache, session).await;
         if address.is_bare() {
             self.add_follower(session, position);
             return Effects::default();

@@ -41,6 +41,7 @@ use crate::duplicates::{ArchivedDigests, SenderKey, sender_key};
 use crate::moderation::Redaction;
 use crate::notifications::Post;
 use crate::read_position::ReadPosition;
+use crate::rejoin::SeatReport;
 use crate::room::{Effects, Event, Incoming, Room};
 use crate::service::Shared;
 use crate::stored_occupants::{FederatedUsers, StoreSchedule};
@@ -70,6 +71,8 @@ pub enum Work {
     Read(Arc<SessionHandle>, MissedPage),
     /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
     Rejoin(Arc<SessionHandle>, Jid, i64),
+    /// Tries again to load the room for its `postponed_reports`.
+    RetryLoad,
     /// Concerns the delivery to one session of a subscriber.
     Follower(FollowerJob),
     /// Checks for occupants that have not rejoined in time after their cluster member failed.
@@ -169,6 +172,8 @@ pub struct Task {
     pub(crate) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(crate) sessions_to_readmit: HashMap<Jid, Arc<SessionHandle>>,
+    /// The occupants' reports that arrived while the room could not be loaded.
+    pub(crate) postponed_reports: Vec<SeatReport>,
     /// When the last timer for absent occupants was started.
     pub(crate) absent_timer_started_at: Option<Instant>,
     pub(crate) loaded_at: Instant,
@@ -200,6 +205,7 @@ impl Task {
             store_schedule: StoreSchedule::Done,
             stored_roles: Vec::new(),
             sessions_to_readmit: HashMap::new(),
+            postponed_reports: Vec::new(),
             absent_timer_started_at: None,
             loaded_at: Instant::now(),
             quiet_since: tokio::time::Instant::now(),
@@ -366,7 +372,7 @@ impl Task {
                 _ => None,
             };
             match self.load(leaver).await {
-                Ok(effects) => self.run_all_effects(effects, &mut None).await,
+                Ok(effects) => Box::pin(self.finish_loading(effects)).await,
                 Err(error) => return self.refuse_waiting(vec![Job { work, done }], &error).await,
             }
         }
@@ -484,11 +490,19 @@ impl Task {
                 }
                 // Its first transmission may be in the archive, so the error must not claim that the message was not stored.
                 Work::MaybeResent(input, ..) => out.refuse(&input, &unconfirmed()),
-                // The client may have missed something that no other job would make the room send, so this is retried.
-                work
-                @ (Work::Awake(_) | Work::Rejoin(..) | Work::Missed(_) | Work::Follower(_)) => {
-                    self.retry_later(work)
+                Work::Rejoin(session, address, position) if !address.is_bare() => {
+                    self.postpone_report(SeatReport {
+                        session,
+                        address,
+                        position,
+                    });
                 }
+                // The client may have missed something that no other job would make the room send, so this is retried.
+                work @ (Work::Awake(_)
+                | Work::Rejoin(..)
+                | Work::RetryLoad
+                | Work::Missed(_)
+                | Work::Follower(_)) => self.retry_later(work),
                 Work::Event(_)
                 | Work::Read(..)
                 | Work::Absent

@@ -72,6 +72,8 @@ impl Task {
     /// Records that a client has left while the room cannot be loaded, by clearing its stored presence. The next load then
     /// announces its departure instead of readmitting it.
     pub(crate) fn note_departure(&mut self, client: &SessionHandle) {
+        self.postponed_reports
+            .retain(|report| report.session.key != client.key);
         if let RoomState::Unloaded(Some(inside)) = &mut self.state {
             let occupants = inside.occupants.iter_mut();
             for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {

@@ -1,0 +1,116 @@
+//! An occupant stays in its room when the room's move to another member goes wrong.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_tests::harness::Cluster;
+use eider_tests::scripts::client::{Client, TIMEOUT};
+use eider_tests::scripts::run::PASSWORD;
+use sqlx::{Connection as _, PgConnection};
+
+use super::homes::{pin, users_at};
+use super::{command, log_in};
+
+const ROOM: &str = "hall@conference.localhost";
+const ROOM_HOME: usize = 0;
+const OCCUPANT_HOME: usize = 1;
+
+struct OccupiedRoom {
+    occupant: Client,
+    database: PgConnection,
+    cluster: Cluster,
+}
+
+impl OccupiedRoom {
+    async fn start() -> Result<Self> {
+        let cluster = Cluster::start(2, "")?;
+        pin(&cluster, ROOM, ROOM_HOME).await?;
+
+        let users = users_at(&cluster, OCCUPANT_HOME, 1).await?;
+        let member = &cluster.members[OCCUPANT_HOME];
+        member.add_accounts(&users, PASSWORD).await?;
+        let mut occupant = log_in(member, &users[0], PASSWORD).await?;
+        let join = format!(
+            "<presence to='{ROOM}/t'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        );
+        occupant.send(join.as_bytes()).await?;
+
+        let mut room = OccupiedRoom {
+            occupant,
+            database: PgConnection::connect(&cluster.dsn).await?,
+            cluster,
+        };
+        room.await_row("SELECT 1 FROM room_occupant").await?;
+        Ok(room)
+    }
+
+    async fn sql(&mut self, sql: &'static str) -> Result<()> {
+        sqlx::raw_sql(sql).execute(&mut self.database).await?;
+        Ok(())
+    }
+
+    async fn await_row(&mut self, query: &'static str) -> Result<()> {
+        let began = Instant::now();
+        while sqlx::query(query)
+            .fetch_optional(&mut self.database)
+            .await?
+            .is_none()
+        {
+            ensure!(began.elapsed() < TIMEOUT, "no result for {query}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, id: &str) -> Result<()> {
+        let message =
+            format!("<message to='{ROOM}' type='groupchat' id='{id}'><body>{id}</body></message>");
+        self.occupant.send(message.as_bytes()).await
+    }
+
+    async fn expect_reply(&mut self, id: &str, kind: &str) -> Result<()> {
+        let reply = self
+            .occupant
+            .until(|node| node.attr("id") == Some(id))
+            .await?;
+        ensure!(reply.attr("type") == Some(kind), "{reply}");
+        Ok(())
+    }
+}
+
+/// A move is also cancelled when its target fails.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_that_waited_for_a_cancelled_move_is_accepted() -> Result<()> {
+    let mut room = OccupiedRoom::start().await?;
+    let target = room.cluster.id_of(OCCUPANT_HOME).await?;
+
+    // The lock stops the move after the room has closed, and before its new home is chosen.
+    room.sql("BEGIN; LOCK TABLE room_occupant").await?;
+    let start_move = format!("cluster pin {ROOM} {target}");
+    command(&room.cluster.members[ROOM_HOME], &start_move, "").await?;
+    room.await_row(
+        "SELECT 1 FROM pg_locks WHERE relation = 'room_occupant'::regclass AND NOT granted",
+    )
+    .await?;
+
+    room.send("during").await?;
+    pin(&room.cluster, ROOM, ROOM_HOME).await?;
+    room.sql("COMMIT").await?;
+    room.expect_reply("during", "groupchat").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_occupant_can_write_as_soon_as_the_new_home_can_load_the_room() -> Result<()> {
+    let mut room = OccupiedRoom::start().await?;
+
+    room.sql("ALTER TABLE room_affiliation RENAME TO hidden")
+        .await?;
+    pin(&room.cluster, ROOM, OCCUPANT_HOME).await?;
+    room.send("during").await?;
+    room.expect_reply("during", "error").await?;
+
+    room.sql("ALTER TABLE hidden RENAME TO room_affiliation")
+        .await?;
+    room.send("after").await?;
+    room.expect_reply("after", "groupchat").await
+}
