@@ -101,6 +101,8 @@ struct Shared {
     connect: Connect,
     /// The current view. It is changed only while `gates` is locked.
     view: watch::Sender<Arc<View>>,
+    /// Held from before the handler learns of a new view until that view is published.
+    view_switch: Mutex<()>,
     local_slots: LocalSlots,
     gates: Mutex<Gates>,
     /// `None` marks a dead run.
@@ -249,6 +251,7 @@ impl Peers {
             metrics,
             connect,
             view: watch::Sender::default(),
+            view_switch: Mutex::default(),
             local_slots: LocalSlots::default(),
             gates: Mutex::default(),
             peers: RwLock::default(),

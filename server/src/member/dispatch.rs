@@ -239,10 +239,7 @@ impl Dispatcher {
         session.seat(&address, position);
         // If the room moved before this message arrived, report the seat to its new home.
         let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
-        if peers
-            .views()
-            .is_some_and(|view| view.borrow().home(room) != run)
-        {
+        if !peers.is_still_home(run, room) {
             let back = messages::Back {
                 who: sessions.describe(&session),
                 address,

@@ -48,6 +48,7 @@ impl Peers {
                 .of(*slot)
                 .set_opened_revision(view.revision);
         }
+        let switching = shared.view_switch.lock();
         let priority_messages = shared
             .handler()
             .map(|handler| handler.moved(&new_homes, &dead));
@@ -90,6 +91,7 @@ impl Peers {
         shared.view.send_replace(view.clone());
         gates.open_all(&view, &**shared);
         drop(gates);
+        drop(switching);
         for waiter in failed_waiters {
             waiter(Reply::Failed);
         }
@@ -105,6 +107,14 @@ impl Peers {
         self.notify_all(|| {
             (!reopened.is_empty()).then_some(messages::Reopened { slots: reopened })
         });
+    }
+
+    /// Whether `run` is the home of a slot. If so, [`MessageHandler::moved`](super::MessageHandler::moved) has not been called for
+    /// the slot's next move yet, and will see what the caller has recorded.
+    pub fn is_still_home(&self, run: Run, slot: Slot) -> bool {
+        let Some(shared) = &self.0 else { return true };
+        let _switching = shared.view_switch.lock();
+        shared.view.borrow().home(slot) == run
     }
 
     /// Stops accepting new sessions in these slots. Returns those in which no client is binding after `time_limit`.
