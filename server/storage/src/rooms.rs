@@ -279,6 +279,15 @@ pub trait Rooms: Sql {
         occupants: &[RoomOccupant],
     ) -> Result<(), Error>;
 
+    /// Inserts or replaces the stored occupants `changed`, and deletes those whose JIDs are in `removed`, all at once. No JID may
+    /// be in both lists, or twice in `changed`.
+    async fn room_occupants_change(
+        &self,
+        room: AccountId,
+        changed: &[RoomOccupant],
+        removed: &[String],
+    ) -> Result<(), Error>;
+
     /// Rooms of a service in the order of names after `after`, at most `limit`.
     async fn room_list(
         &self,

@@ -294,8 +294,13 @@ async fn destroy(
     Ok(true)
 }
 
-/// The statement that replaces a room's occupants. It is a single statement, because the room waits for the result.
-fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
+/// The statement that writes a room's occupants, and deletes those in `removed`, or without it all others. It is a single
+/// statement, because the room waits for the result.
+fn write_occupants<'a>(
+    room: i64,
+    occupants: &'a [RoomOccupant],
+    removed: Option<&'a [String]>,
+) -> Statement<'a> {
     let column = |of: fn(&RoomOccupant) -> &str| occupants.iter().map(of).collect::<Vec<_>>();
     let presences: Vec<&[u8]> = occupants.iter().map(|new| &new.presence[..]).collect();
     let sent_up_to: Vec<i64> = occupants.iter().map(|new| new.sent_up_to.0).collect();
@@ -303,20 +308,35 @@ fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
         .iter()
         .map(|new| new.knows_occupants.into())
         .collect();
-    let sql = "WITH gone AS (DELETE FROM room_occupant WHERE room = $1 AND jid NOT IN (SELECT unnest($2::text[])))
-               INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
-               SELECT r.id, u.* FROM room r,
-               unnest($2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u WHERE r.id = $1
-               ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
-               presence = excluded.presence, heard = excluded.heard, live = excluded.live";
-    sqlx::query(sql)
+    macro_rules! deleting {
+        ($selection:literal) => {
+            concat!(
+                "WITH gone AS (DELETE FROM room_occupant WHERE room = $1 AND ",
+                $selection,
+                ") INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
+                 SELECT r.id, u.* FROM room r,
+                 unnest($2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u WHERE r.id = $1
+                 ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
+                 presence = excluded.presence, heard = excluded.heard, live = excluded.live"
+            )
+        };
+    }
+    let sql = match removed {
+        Some(_) => deleting!("jid = ANY($8::text[])"),
+        None => deleting!("jid NOT IN (SELECT unnest($2::text[]))"),
+    };
+    let statement = sqlx::query(sql)
         .bind(room)
         .bind(column(|new| &new.jid))
         .bind(column(|new| &new.nick))
         .bind(column(|new| &new.role))
         .bind(presences)
         .bind(sent_up_to)
-        .bind(knows_occupants)
+        .bind(knows_occupants);
+    match removed {
+        Some(removed) => statement.bind(removed),
+        None => statement,
+    }
 }
 
 #[async_trait]
@@ -449,7 +469,18 @@ impl Rooms for Postgres {
         room: AccountId,
         occupants: &[RoomOccupant],
     ) -> Result<(), Error> {
-        self.write(set_occupants(room.0, occupants)).await.map(drop)
+        let statement = write_occupants(room.0, occupants, None);
+        self.write(statement).await.map(drop)
+    }
+
+    async fn room_occupants_change(
+        &self,
+        room: AccountId,
+        changed: &[RoomOccupant],
+        removed: &[String],
+    ) -> Result<(), Error> {
+        let statement = write_occupants(room.0, changed, Some(removed));
+        self.write(statement).await.map(drop)
     }
 
     async fn room_list(

@@ -73,6 +73,29 @@ fn membership(row: &Row<'_>) -> rusqlite::Result<RoomMembership> {
     })
 }
 
+fn write_occupants(
+    connection: &Connection,
+    room: AccountId,
+    occupants: &[RoomOccupant],
+) -> Result<(), Error> {
+    // Selecting the id from `room` inserts nothing if the room has been destroyed meanwhile.
+    let sql = "INSERT OR REPLACE INTO room_occupant (room, jid, nick, role, presence, heard, live)
+               SELECT id, ?2, ?3, ?4, ?5, ?6, ?7 FROM room WHERE id = ?1";
+    for new in occupants {
+        let values = params![
+            room.0,
+            new.jid,
+            new.nick,
+            new.role,
+            &new.presence[..],
+            new.sent_up_to.0,
+            new.knows_occupants
+        ];
+        execute(connection, sql, values)?;
+    }
+    Ok(())
+}
+
 fn occupant(row: &Row<'_>) -> rusqlite::Result<RoomOccupant> {
     Ok(RoomOccupant {
         jid: row.get(0)?,
@@ -374,30 +397,24 @@ impl Rooms for Sqlite {
         self.write(move |connection| {
             let sql = "DELETE FROM room_occupant WHERE room = ?1";
             execute(connection, sql, [room.0])?;
-            // Selecting the id from `room` inserts nothing if the room has been destroyed meanwhile.
-            let sql = "INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
-                       SELECT id, ?2, ?3, ?4, ?5, ?6, ?7 FROM room WHERE id = ?1";
-            for new in &occupants {
-                let RoomOccupant {
-                    jid,
-                    nick,
-                    role,
-                    presence,
-                    sent_up_to,
-                    knows_occupants,
-                } = new;
-                let values = params![
-                    room.0,
-                    jid,
-                    nick,
-                    role,
-                    &presence[..],
-                    sent_up_to.0,
-                    knows_occupants
-                ];
-                execute(connection, sql, values)?;
+            write_occupants(connection, room, &occupants)
+        })
+        .await
+    }
+
+    async fn room_occupants_change(
+        &self,
+        room: AccountId,
+        changed: &[RoomOccupant],
+        removed: &[String],
+    ) -> Result<(), Error> {
+        let (changed, removed) = (changed.to_vec(), removed.to_vec());
+        self.write(move |connection| {
+            let sql = "DELETE FROM room_occupant WHERE room = ?1 AND jid = ?2";
+            for jid in &removed {
+                execute(connection, sql, params![room.0, jid])?;
             }
-            Ok(())
+            write_occupants(connection, room, &changed)
         })
         .await
     }

@@ -93,6 +93,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("room_destroy", "the room checks permissions"),
     ("room_vcard", "the room checks permissions"),
     ("room_vcard_set", "the room checks permissions"),
+    ("room_occupants_change", "the room checks permissions"),
     ("room_occupants_set", "the room checks permissions"),
     ("room_list", "by service: anyone may list public rooms"),
     ("room_create_with", "administrators only"),

@@ -220,6 +220,17 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     }];
     s.room_occupants_set(coven, &renamed).await.unwrap();
     assert_eq!(load_room(s, "coven").await.2, renamed);
+    let [alice, bob] = inside.clone();
+    let changed = s.room_occupants_change(coven, &inside[..1], &[]);
+    changed.await.unwrap();
+    assert_eq!(
+        load_room(s, "coven").await.2,
+        [&inside[..1], &renamed].concat()
+    );
+    let removed = [alice.jid];
+    let changed = s.room_occupants_change(coven, &inside[1..], &removed);
+    changed.await.unwrap();
+    assert_eq!(load_room(s, "coven").await.2, [bob]);
     s.room_occupants_set(coven, &[]).await.unwrap();
     assert!(load_room(s, "coven").await.2.is_empty());
     s.room_occupants_set(coven, &inside).await.unwrap();
