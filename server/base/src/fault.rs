@@ -1,5 +1,9 @@
 //! Kill points, at which the message loss tests make the process crash. They exist only in builds with debug assertions.
 
+mod pauses;
+
+pub use pauses::Pause;
+
 /// A moment in the life of a message, or of the order for a certificate, at which a power cut must lose nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::rand::SystemRandom;
+use eider_base::fault::Pause;
 use eider_base::lifecycle::close_promptly;
 use eider_base::random;
 use eider_config::{Config, ResourceConflict};
@@ -455,6 +456,7 @@ impl Binding {
 
     /// Chooses the resource for a bind request, applies `login.resource_conflict`, and registers the session.
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
+        Pause::Bind.sleep().await;
         self.refresh_watermark().await;
 
         let requested = bind
@@ -565,6 +567,7 @@ impl Binding {
 
     /// Handles `<resume/>` (XEP-0198 §5).
     async fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
+        Pause::Resume.sleep().await;
         let h = element.attr("h").and_then(|h| h.parse().ok());
         let (Some(previd), Some(h)) = (element.attr("previd"), h) else {
             self.send(failed(StanzaCondition::BadRequest).to_xml().as_bytes());

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use eider_base::errors::storage_error;
-use eider_base::fault::Point;
+use eider_base::fault::{Pause, Point};
 use eider_base::{clock, fault};
 use eider_core::gateway_permissions::may_create_rooms;
 use eider_core::hooks::room_members;
@@ -95,6 +95,8 @@ impl Task {
         &mut self,
         leaver: Option<u64>,
     ) -> Result<Effects, eider_storage::Error> {
+        Pause::RoomLoad.sleep().await;
+        Pause::RoomLoadFails.fail()?;
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
         if let RoomState::Unloaded(Some(kept)) = &self.state {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eider_base::fault::Pause;
 use eider_base::slots::Slots;
 use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
@@ -137,7 +138,12 @@ impl Task {
         self.stored_roles = room.granted();
         to_store.extend_from_slice(&self.stored_roles);
         let storage = &self.shared.storage;
-        if let Err(error) = storage.room_occupants_set(room.id(), &to_store).await {
+        Pause::RoomStore.sleep().await;
+        let stored = match Pause::RoomStoreFails.fail() {
+            Ok(()) => storage.room_occupants_set(room.id(), &to_store).await,
+            failure => failure,
+        };
+        if let Err(error) = stored {
             tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
             self.schedule_store();
         }

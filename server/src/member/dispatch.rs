@@ -17,6 +17,7 @@ use std::time::Duration;
 use eider_admin::groups::SharedGroups;
 use eider_admin::runtime::reload::Reloader;
 use eider_admin::socket::Starting;
+use eider_base::fault::Pause;
 use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
 use eider_base::tasks;
 use eider_c2s::anonymous::Anonymous;
@@ -237,6 +238,7 @@ impl Dispatcher {
             return;
         };
         session.seat(&address, position);
+        Pause::SeatRecorded.block();
         // If the room moved before this message arrived, report the seat to its new home.
         let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
         if !peers.is_still_home(run, room) {

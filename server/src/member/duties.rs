@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use eider_base::fault::Pause;
 use eider_base::slots::{Run, Slots, View};
 use eider_base::{slots, tasks};
 use eider_cluster::{KeeperElection, Serving, SlotReadiness, Version, WireEnd};
@@ -233,6 +234,7 @@ impl Member {
         let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
         let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
+        Pause::BeforeClaim.sleep().await;
         // `take` moves the mirrored and the saved sessions into `claimed`, and deletes them from the database. It keeps its
         // progress after an error. If the server is told to stop, the sessions claimed so far are still restored, because the
         // database no longer has them.
@@ -243,6 +245,7 @@ impl Member {
                 break;
             }
         }
+        Pause::SessionsClaimed.sleep().await;
         let sessions = session_transfer::restore(parts, claimed);
         parts.presence.push.recover(slots.clone());
         tracing::info!(
@@ -350,6 +353,7 @@ impl Serving for Member {
 
     fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            Pause::BeforeView.sleep().await;
             let peers = self.peers.clone();
             self.on_main_runtime(async move { peers.follow(view, &opened) })
                 .await;

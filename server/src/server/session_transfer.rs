@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::fault::Pause;
 use eider_base::slots::Slots;
 use eider_base::{clock, tasks};
 use eider_c2s::saved::Restored;
@@ -194,6 +195,7 @@ pub(crate) async fn give_away(
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
     // Stop accepting new sessions in these slots.
     slots = peers.leave(&slots, time_limit).await;
+    Pause::SlotsLeaving.sleep().await;
     // Let pubsub finish its current pages of notifications first, because they may have subscribers in these slots. A slot whose
     // page does not finish in time stays.
     let notifying = parts.router.pubsub().finish_pages(&slots, time_limit).await;
@@ -217,14 +219,17 @@ pub(crate) async fn give_away(
         }
     };
     resume_all_except(&slots);
+    Pause::SessionsPaused.sleep().await;
     // A slot also stays if other members have not accepted its peer messages in time.
     slots = &slots - &peers.flush_slots(&slots, time_limit).await;
     resume_all_except(&slots);
     // Work in a slot may be waiting for a closed slot, here or on another member. Such a slot stays, and the others move.
     slots = peers.close(&slots, time_limit).await;
+    Pause::SlotsClosed.sleep().await;
     // `settled` waits until the archive writer has finished all earlier messages, and returns false after a timeout.
     if !slots.is_empty() && parts.writer.settled().await {
         save_closed_slots(parts, &slots).await;
+        Pause::SessionsSaved.sleep().await;
     } else {
         slots.clear();
     }
@@ -242,6 +247,7 @@ fn sessions_of(parts: &SessionParts, slots: &Slots) -> Vec<Arc<SessionHandle>> {
 async fn save_closed_slots(parts: &SessionParts, slots: &Slots) {
     let peers = &parts.sessions.peers;
     parts.router.rooms().close_slots(slots).await;
+    Pause::RoomsClosed.sleep().await;
     // Save disconnected sessions last, so that their state includes the final acknowledgements of the connected ones.
     let (connected, waiting): (Vec<_>, Vec<_>) =
         (sessions_of(parts, slots).into_iter()).partition(|handle| handle.has_stream());

@@ -8,6 +8,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Buf, Bytes, BytesMut};
+use eider_base::fault::Pause;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
@@ -227,6 +228,7 @@ impl Channel {
             loop {
                 let (unwritten, is_urgent) = self.out.lock().take_unwritten();
                 count_written(unwritten.len());
+                Pause::ChannelWrite.sleep().await;
                 writing.write_all(&unwritten).await?;
                 if is_urgent {
                     writing.flush().await?;

@@ -9,10 +9,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eider_base::fault::Pause;
 use eider_base::slots::{Run, Slot, Slots};
 use eider_base::tasks;
 use eider_storage::Timestamp;
 use eider_xmpp::stanza::Stanza;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -366,6 +368,10 @@ impl Shared {
             parcel: decoded,
             receipt,
         };
-        self.lanes.run(lane, handler.take(arrival));
+        let mut work = handler.take(arrival);
+        if cfg!(debug_assertions) && lane.is_some() {
+            work = Box::pin(Pause::LaneStart.sleep().then(|()| work));
+        }
+        self.lanes.run(lane, work);
     }
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use eider_base::fault::Pause;
 use eider_base::metrics::Metrics;
 use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
 use eider_base::tasks;
@@ -52,6 +53,7 @@ impl Peers {
         let priority_messages = shared
             .handler()
             .map(|handler| handler.moved(&new_homes, &dead));
+        Pause::SwitchingView.block();
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
         for run in &dead {
             shared.mark_dead(*run);

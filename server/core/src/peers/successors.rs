@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use eider_base::fault::Pause;
 use eider_base::slots::{NOBODY, Run, Slot};
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
@@ -87,6 +88,7 @@ impl Peers {
             if reply.is_err() {
                 peer.channel.is_slow.store(true, Ordering::Relaxed);
             }
+            Pause::MirrorConfirmed.sleep().await;
             matches!(reply, Ok(Ok(Reply::Done)) | Err(_))
         }))
     }
