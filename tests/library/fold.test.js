@@ -21,6 +21,7 @@ const retract = (id, inner = "") =>
   `${body("fallback")}<retract xmlns='urn:xmpp:message-retract:1' id='${id}'>${inner}</retract>`;
 const react = (id, ...emojis) =>
   `<reactions xmlns='urn:xmpp:reactions:0' id='${id}'>${emojis.map((one) => `<reaction>${one}</reaction>`).join("")}</reactions>`;
+const link = (url) => `<x xmlns='jabber:x:oob'><url>${url}</url></x>`;
 const MODERATED = "<moderated xmlns='urn:xmpp:message-moderate:1'/><reason>spam</reason>";
 const message = (attributes, id, content) =>
   `<message xmlns='jabber:client' ${attributes} id='${id}'>${content}<origin-id xmlns='urn:xmpp:sid:0' id='${id}'/></message>`;
@@ -226,9 +227,9 @@ test("only the account wraps carbons, and only a group its own messages", () => 
 });
 
 test("only HTTP links become files, and encrypted messages are marked", () => {
-  const link = (id, url) => bert(id, `${body(url)}<x xmlns='jabber:x:oob'><url>${url}</url></x>`);
+  const linked = (id, url) => bert(id, body(url) + link(url));
   const encrypted = bert(3, `${body("fallback")}<encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>`);
-  const messages = folded(link(1, "javascript:alert(1)"), link(2, "https://example.org/100%"), encrypted);
+  const messages = folded(linked(1, "javascript:alert(1)"), linked(2, "https://example.org/100%"), encrypted);
   assert.deepEqual(
     messages.map(({ file, unsupported }) => file?.name ?? unsupported),
     [undefined, "100%", "encrypted"],
@@ -258,6 +259,9 @@ test("folding again after any change equals folding from the start", () => {
     (id) => `<retracted xmlns='urn:xmpp:message-retract:1' id='${id}'/>`,
     (id) => `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/>`,
     (id) => `<received xmlns='urn:xmpp:receipts' id='${id}'/>`,
+    (id) => `${body(seed)}<caption xmlns='urn:eider:client:0' of='${id}'/>`,
+    (id) => attach(id, `${URL}?${seed}`),
+    share,
   ];
   const inChat = () => pick([anna, bert])(random(40), pick(contents)(random(40)));
   const inGroup = () => occupant("Nick", random(2), random(40), pick(contents)(pick(["", "s"]) + random(40)));
@@ -333,6 +337,92 @@ test("a file's details are read only if they are well-formed", () => {
     <sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${target}'/></sources></file-sharing>`;
   assert.deepEqual(
     folded(bert(1, shared("https://example.org/a.png")), bert(2, shared("javascript:0"))).map(({ file }) => file),
-    [{ name: "a.png", size: 12, url: "https://example.org/a.png" }, undefined],
+    [
+      { name: "a.png", size: 12, url: "https://example.org/a.png" },
+      { name: "", size: 12, progress: 0 },
+    ],
+  );
+});
+
+const URL = "https://example.org/a.png";
+const sources = (url, id = "f") =>
+  `<sources xmlns='urn:xmpp:sfs:0' id='${id}'><url-data xmlns='http://jabber.org/protocol/url-data' target='${url}'/></sources>`;
+const share = (name, inner = "", id = "f") =>
+  `<file-sharing xmlns='urn:xmpp:sfs:0' id='${id}'><file xmlns='urn:xmpp:file:metadata:0'><name>${name}</name></file>${inner}
+  </file-sharing>`;
+const attach = (id, url, file) =>
+  `${body(url)}${link(url)}<attach-to xmlns='urn:xmpp:message-attaching:1' id='${id}'/>${sources(url, file)}`;
+const filesOf = (...stanzas) =>
+  folded(...stanzas).map(({ text, file, moreFiles = [] }) => [text, ...[file, ...moreFiles].map((one) => one?.url)]);
+
+test("a file in two stanzas is one message, with the ids of its announcement", () => {
+  const announcement = bert(1, body("Our cat") + share("cat.png"));
+  assert.deepEqual(folded(announcement)[0].file, { name: "cat.png", progress: 0 });
+  assert.deepEqual(
+    folded(announcement, bert(2, attach(1, URL))).map(({ text, file, ids }) => [text, file, ids.id]),
+    [["Our cat", { name: "cat.png", url: URL }, "1"]],
+  );
+  const [inGroup] = folded(occupant("Bert", "b", 1, share("a")), occupant("Bert", "b", 2, attach("s1", URL)));
+  assert.deepEqual([inGroup.file.url, inGroup.ids.stanza, inGroup.ids.source], [URL, "s1", "s2"]);
+  assert.deepEqual(filesOf(bert(2, attach(1, URL))), [["", URL]]);
+  assert.deepEqual(filesOf(announcement, bert(2, attach(1, URL)), bert(3, retract(1))), [["", undefined]]);
+});
+
+test("a source changes neither somebody else's file nor one that has a URL", () => {
+  const other = "https://example.net/b.png";
+  assert.deepEqual(filesOf(bert(1, share("a", sources(URL))), bert(2, attach(1, other))), [["", URL]]);
+  assert.deepEqual(filesOf(occupant("Bert", "b", 1, share("a")), occupant("Eve", "e", 2, attach("s1", other))), [
+    ["", undefined],
+    ["", other],
+  ]);
+});
+
+test("files are read in the shapes of other apps", () => {
+  const second = "https://example.org/b.png";
+  const media = `<reference xmlns='urn:xmpp:reference:0' type='data'><media-sharing xmlns='urn:xmpp:sims:1'>
+    <file xmlns='urn:xmpp:jingle:apps:file-transfer:5'><name>summit.jpg</name></file>
+    <sources><reference xmlns='urn:xmpp:reference:0' type='data' uri='${URL}'/></sources></media-sharing></reference>`;
+  const fallback = "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:sfs:0'><body/></fallback>";
+  for (const [content, ...expected] of [
+    [body("Look") + media, "Look", URL],
+    [body(URL) + media + link(URL) + share("a", sources(URL)), "", URL],
+    [body("😘") + "<sticker xmlns='urn:xmpp:stickers:0'/>" + share("a", sources(URL)), "", URL],
+    [body("I sent a file") + fallback + share("a", sources(URL)), "", URL],
+    [body(`Two\n${URL}\n${second}`) + link(URL) + link(second), "Two", URL, second],
+  ]) {
+    assert.deepEqual(filesOf(bert(1, content)), [expected]);
+  }
+  const both = bert(1, share("a") + share("b", "", "g"));
+  assert.deepEqual(filesOf(both, bert(2, attach(1, second, "g")), bert(3, attach(1, URL))), [["", URL, second]]);
+  const many = Array.from({ length: 40 }, (_, number) => link(`${URL}?${number}`));
+  assert.equal(folded(bert(1, many.join("")))[0].moreFiles.length, 15);
+});
+
+test("a file's name cannot hide its ending", () => {
+  const names = folded(bert(1, share("work\u202Efdp.exe")), bert(2, link("https://example.org/%E2%80%AEfdp.exe%0A🎉")));
+  assert.deepEqual(
+    names.map(({ file }) => file.name),
+    ["workfdp.exe", "fdp.exe🎉"],
+  );
+});
+
+test("a quotation ends with its original, even if that is not loaded", () => {
+  const reply = anna(
+    2,
+    `${body("&gt; secret\nWhy?")}<reply xmlns='urn:xmpp:reply:0' id='1'/>
+    <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='9'/></fallback>`,
+  );
+  assert.deepEqual(folded(reply)[0].replyTo, { id: "1", text: "secret" });
+  assert.deepEqual(folded(reply, bert(3, retract(1)))[0].replyTo, { id: "1", text: "", isRetracted: true });
+  assert.equal(folded(bert(1, link(URL)), reply)[1].replyTo.file.url, URL);
+  const { replyTo } = folded(bert(1, link(URL)), reply, bert(3, retract(1)))[1];
+  assert.deepEqual(replyTo, { id: "1", key: "peer 1", text: "", isRetracted: true });
+});
+
+test("only the group itself says who has joined", () => {
+  const joined = "<membership xmlns='urn:eider:membership:0' change='joined' jid='bert@example.org' nick='Bert'/>";
+  assert.deepEqual(
+    folded(occupant("", "", 1, joined), occupant("Eve", "e", 2, joined), bert(3, joined)).map(({ event }) => event),
+    [{ type: "joined", address: "bert@example.org", nickname: "Bert" }],
   );
 });

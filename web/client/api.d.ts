@@ -24,7 +24,7 @@ export interface Options {
     store?: Store;
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
-    /** Changes the URL to which a file is uploaded, for example to that of a proxy. */
+    /** Changes the URL to which a file is uploaded, or from which `forward` copies it, for example to that of a proxy. */
     rewriteUploadUrl?(url: string): string;
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
@@ -79,8 +79,12 @@ export interface Chat {
      * around a reconnection, unlike a timeline.
      */
     onMessage(listener: (message: Message) => void): () => void;
-    /** The newest 50 messages with these words. A remote group is searched only if it is named. */
+    /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
+    onRetraction(listener: (conversation: string) => void): () => void;
+    /** The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. */
     search(words: string, options?: { conversation?: string }): Promise<Message[]>;
+    /** The size of the largest file that the server accepts, if it has stated that. */
+    maxFileBytes(): number | undefined;
 
     readonly people: People;
     readonly groups: Groups;
@@ -144,6 +148,11 @@ export interface SendOptions {
     waitUntilStored?: boolean;
     /** Lets later messages without a file be sent while this one's file is uploading. By default, they wait. */
     mayBeOvertaken?: boolean;
+    /**
+     * Sends a file and its text as two messages, because other XMPP apps would show only a link. The key is that of the first.
+     * The text waits for the file, and fails, is retried and is discarded with it.
+     */
+    separateCaption?: boolean;
 }
 
 /** What the sender has stated about a file. */
@@ -178,12 +187,21 @@ export interface Mention {
 
 export interface Conversation {
     readonly address: string;
-    /** Opens the newest messages, or those around a search result. Close it when it leaves the screen. */
-    timeline(options?: { around?: Message }): Timeline;
+    /**
+     * Opens the newest messages, or those around a search result. Close it when it leaves the screen. `events` adds those that
+     * have an `event`.
+     */
+    timeline(options?: { around?: Message; events?: boolean }): Timeline;
 
     /** Resolves with the message's key once it is in the outbox. Edits, reactions and retractions are queued there too. */
     send(content: Content, options?: SendOptions): Promise<string>;
-    edit(message: Message, text: string): Promise<void>;
+    /**
+     * Sends the text and files of a message from any conversation. A file on the user's server is uploaded again, so that it
+     * outlasts the original. Of any other, the URL is sent.
+     */
+    forward(message: Message, options?: SendOptions): Promise<string>;
+    /** Without `mentions`, those remain whose names are still in the text. */
+    edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** Replaces all of the user's reactions to the message. */
     setReactions(message: Message, emojis: readonly string[]): Promise<void>;
     retract(message: Message): Promise<void>;
@@ -194,7 +212,8 @@ export interface Conversation {
 
     /**
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
-     * A contact learns that, and so does a private group of up to 32 people.
+     * A contact learns that, and so does a private group of up to 32 people. Encrypted messages and files without a URL remain
+     * unread, unless a readable message follows them.
      */
     markRead(message: Message): void;
     setFlags(flags: Partial<Flags>): Promise<void>;
@@ -238,10 +257,22 @@ export interface Message {
     /** Milliseconds since 1970. */
     time: number;
     text: string;
-    /** `url` is an HTTP(S) URL that the sender has chosen. Until the upload ends, there is `progress` instead, from 0 to 1. */
+    /**
+     * `url` is an HTTP(S) URL that the sender has chosen. Until the upload ends, there is `progress` instead, from 0 to 1. It is
+     * 0 for a file that another app has only announced, and in a preview of such a file.
+     */
     file?: FileInfo & { url?: string; progress?: number };
-    /** `key` is missing if the original is not loaded. `text` is then the sender's quotation, if any. */
-    replyTo?: { id: string; key?: string; text: string };
+    /** Up to 15 additional files, which only other apps send. */
+    moreFiles?: readonly (FileInfo & { url?: string })[];
+    /** The key of the message with the file to which this text belongs, if that is loaded. See `separateCaption`. */
+    captionOf?: string;
+    isForwarded?: boolean;
+    /** Whether the sender has asked not to apply the styling of XEP-0393. */
+    isUnstyled?: boolean;
+    /** A change of a private group's members. Such a message has no sender and no content. */
+    event?: { type: 'joined' | 'left' | 'removed'; address?: string; nickname?: string };
+    /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
+    replyTo?: { id: string; key?: string; text: string; file?: Message['file']; isRetracted?: boolean };
     /** In the order of the text, and without overlaps. */
     mentions: readonly Mention[];
     /** `senders` has addresses, or nicknames in a group. */
@@ -259,8 +290,8 @@ export interface Message {
     readBy?: readonly { address?: string; nickname?: string }[];
     /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
     error?: Reason;
-    /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). */
-    ids: { id?: string; origin?: string; stanza?: string };
+    /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
+    ids: { id?: string; origin?: string; stanza?: string; source?: string };
 }
 
 export interface Contact {
@@ -296,7 +327,7 @@ export interface People {
     profile(address: string): Promise<Profile>;
     /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
     names(addresses: readonly string[]): Promise<Map<string, string>>;
-    /** Reports that a profile may have changed: the user's own, a group's, or the picture of a contact who is online. */
+    /** Reports that a profile may have changed: the user's own, a group's, or a contact's. */
     onProfile(listener: (address: string) => void): () => void;
     setProfile(changes: Profile): Promise<void>;
     setPresence(presence: 'online' | 'away' | 'busy'): void;
@@ -314,10 +345,26 @@ export interface Member {
     /** The user's name for this contact, or else the name in the member's profile. */
     name?: string;
     role: Role;
-    /** Whether a moderator has taken the voice of somebody who is present. */
+    /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider 0.5 and newer tell that. */
     isMuted: boolean;
     /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
     isPresent: boolean;
+    /** What the user may pass to `setRole` for this member. */
+    assignableRoles: readonly Role[];
+    /** Whether the user may call `setMuted` for this member. */
+    mayBeMuted: boolean;
+}
+
+/** What the user may do in a group. */
+export interface GroupRights {
+    role: Role;
+    mayInvite: boolean;
+    /** For `setProfile` and `setPublic`. */
+    mayEdit: boolean;
+    mayModerate: boolean;
+    mayDelete: boolean;
+    /** If she leaves, the server chooses another owner, or refuses. */
+    isLastOwner: boolean;
 }
 
 export interface Groups {
@@ -326,20 +373,28 @@ export interface Groups {
     create(options: { name: string; members?: readonly string[] }): Promise<string>;
     /** Joins on all of the user's devices. This also accepts an invitation. */
     join(group: string, options?: { nickname?: string; password?: string }): Promise<void>;
-    /** Leaves on all of the user's devices. This also declines an invitation. */
+    /**
+     * Leaves on all of the user's devices. This also declines an invitation. It rejects with `last-owner` if a private group
+     * would have no owner.
+     */
     leave(group: string): Promise<void>;
+    /** Deletes the group and its history for everybody, as an owner. */
+    delete(group: string): Promise<void>;
     invite(group: string, address: string): Promise<void>;
     setProfile(group: string, changes: Profile): Promise<void>;
     /** Decides, as an owner, whether people can join without an invitation. */
     setPublic(group: string, isPublic: boolean): Promise<void>;
     /** One entry for each person. */
     members(group: string): Promise<Member[]>;
-    /** Reports that `members` has changed for a group that this client has joined, at most once a second. */
+    rights(group: string): Promise<GroupRights>;
+    /** Reports that `members` or `rights` has changed for a group that this client has joined, at most once a second. */
     onMembers(listener: (group: string) => void): () => void;
     /** `none` removes a person from a private group. */
     setRole(group: string, address: string, role: Role): Promise<void>;
     /** Decides whether somebody who is present may write. */
     setVoice(group: string, nickname: string, hasVoice: boolean): Promise<void>;
+    /** The same for a member, who can be absent if the group is on Eider 0.5 or newer. */
+    setMuted(group: string, member: Pick<Member, 'address' | 'nickname'>, isMuted: boolean): Promise<void>;
     /** Retracts somebody else's message, as a moderator. */
     moderate(message: Message, reason?: string): Promise<void>;
 }

@@ -73,7 +73,10 @@ export function createChat(options) {
             return conversation;
         },
         onMessage: announceMessages(feed),
+        onRetraction: (listener) =>
+            feed.arrived.on(({ record }) => record.kind === 'retraction' && listener(record.conversation)),
         search: async (words, { conversation } = {}) => search(parts, words, conversation && normalise(conversation)),
+        maxFileBytes: () => (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
         people: peopleActions(parts),
         groups: new GroupActions(parts),
         push,

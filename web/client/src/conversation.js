@@ -5,23 +5,27 @@ import { changeFlags } from './list/flags.js';
 import { derive } from './live.js';
 import { infoOf } from './messages/files.js';
 import { keepMentions } from './messages/mentions.js';
+import { readUpTo } from './messages/readable.js';
 import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
 import { checkAttachment } from './outbox/attachment.js';
 import { serial } from './tasks.js';
 
 /** @import * as api from '../api.js' */
+/** @import { Payload } from './outbox/outbox.js' */
 
 const QUOTATION_CHARACTERS = 100;
 
-/** @param {string} text */
-const quote = (text) => [...text.replace(/\s+/g, ' ')].slice(0, QUOTATION_CHARACTERS).join('');
+/** @param {Pick<api.Message, 'text' | 'file'>} original */
+const quote = ({ text, file }) =>
+    [...(text || file?.name || '').replace(/\s+/g, ' ')].slice(0, QUOTATION_CHARACTERS).join('');
 
 /** The payload that repeats a message with another text. @param {api.Message} message @param {string} text */
 function withText(message, text) {
-    const { file, replyTo, elements } = message;
-    const reply = replyTo && { id: replyTo.id, text: quote(replyTo.text) };
-    return { text, file: file && infoOf(file), url: file?.url, reply, mentions: keepMentions(message, text), elements };
+    const { file, replyTo, elements, isForwarded } = message;
+    const reply = replyTo && { id: replyTo.id, text: quote(replyTo) };
+    const mentions = keepMentions(message, text);
+    return { text, file: file && infoOf(file), url: file?.url, reply, mentions, elements, isForwarded };
 }
 
 /** @implements {api.Conversation} */
@@ -46,16 +50,16 @@ export class Conversation {
         );
     }
 
-    /** @param {{around?: api.Message}} options */
-    timeline({ around } = {}) {
+    /** @param {{around?: api.Message, events?: boolean}} options */
+    timeline(options = {}) {
         /** @type {Timeline} */
-        const timeline = new Timeline(this.#parts, this.address, around?.ids.stanza, () => this.#timelines.delete(timeline));
+        const timeline = new Timeline(this.#parts, this.address, options, () => this.#timelines.delete(timeline));
         this.#timelines.add(timeline);
         return timeline;
     }
 
     /** @param {api.Content} content @param {api.SendOptions} options */
-    async send(content, { waitUntilStored, mayBeOvertaken } = {}) {
+    async send(content, options = {}) {
         const { text, replyTo, mentions, elements } = content;
         if (text !== undefined && typeof text !== 'string') throw invalid('The text must be a string.');
         const { blob, ...attachment } = checkAttachment(content);
@@ -63,18 +67,28 @@ export class Conversation {
         const reply = replyTo && {
             id: this.#reference(replyTo),
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
-            text: quote(replyTo.text),
+            text: quote(replyTo),
         };
         const payload = { text, reply, mentions: mentions?.map((mention) => this.#mention(mention)), elements, ...attachment };
-        const { key, id } = await this.#queue({ ...payload, mayBeOvertaken: mayBeOvertaken || undefined }, blob);
-        if (waitUntilStored) await this.#parts.outbox.stored(id);
-        return key;
+        return this.#submit([payload], options, blob);
     }
 
-    /** @param {api.Message} message @param {string} text */
-    async edit(message, text) {
-        const { key, ids, file } = this.#own(message);
-        if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url)) {
+    /** @param {api.Message} message @param {api.SendOptions} options */
+    async forward({ text, file, moreFiles = [], retracted, unsupported }, options = {}) {
+        if (retracted || unsupported || (file ? !file.url : !text)) throw invalid('This message cannot be forwarded.');
+        /** @type {Payload[]} */
+        const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({ file: infoOf(one), uri: one.url }));
+        payloads.push({ ...payloads.pop(), text });
+        return this.#submit(
+            payloads.map((payload) => ({ ...payload, isForwarded: true })),
+            options,
+        );
+    }
+
+    /** @param {api.Message} message @param {string} text @param {Pick<api.Content, 'mentions'>} options */
+    async edit(message, text, options = {}) {
+        const { key, ids, file, moreFiles } = this.#own(message);
+        if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url) || moreFiles) {
             throw invalid('This message cannot be edited.');
         }
         if (typeof text !== 'string') throw invalid('The text must be a string.');
@@ -84,7 +98,9 @@ export class Conversation {
             this.#parts.feed.forget((record) => record.kind === 'error' && record.target === ids.id);
         }
         // XEP-0308 §4: an edit replaces the whole content.
-        await this.#queue({ changes: key, replaces: ids.id, ...withText(message, text) });
+        const content = withText(message, text);
+        const mentions = (options.mentions ?? content.mentions).map((mention) => this.#mention(mention));
+        await this.#queue({ changes: key, replaces: ids.id, ...content, mentions });
     }
 
     /** @param {api.Message} message @param {readonly string[]} emojis */
@@ -124,8 +140,12 @@ export class Conversation {
 
     /** @param {api.Message} message */
     markRead(message) {
-        const { markers, unlisted } = this.#parts;
-        markers.markRead(this.#sinceOthers(message));
+        const { markers, unlisted, entries } = this.#parts;
+        const shown = [...this.#timelines].map((timeline) => timeline.get().messages);
+        const timeline = shown.find((messages) => messages.some(({ key }) => key === message.key));
+        const counted = entries.get(this.address)?.unread ?? unlisted.summary(this.address).unread;
+        const messages = readUpTo(message, timeline, counted + entries.arrived(this.address).length);
+        if (messages.length > 0) markers.markRead(messages);
         if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;
         this.#isEndingMark = true;
         this.setFlags({ markedUnread: false })
@@ -157,23 +177,22 @@ export class Conversation {
         this.#typing.announce(isTyping);
     }
 
-    /** @param {import('./outbox/outbox.js').Payload} payload @param {Blob} [blob] */
-    #queue(payload, blob) {
-        return this.#inTurn(() => this.#parts.outbox.add(this.address, payload, blob));
+    /** @param {Payload} payload */
+    #queue(payload) {
+        return this.#inTurn(() => this.#parts.outbox.add(this.address, [payload]));
     }
 
-    /** The messages up to this one, from the last that is not the user's own. @param {api.Message} message */
-    #sinceOthers(message) {
-        for (const timeline of message.isOwn ? this.#timelines : []) {
-            const { messages } = timeline.get();
-            const end = messages.findIndex(({ key }) => key === message.key) + 1;
-            const start = messages
-                .slice(0, end)
-                .map(({ isOwn }) => isOwn)
-                .lastIndexOf(false);
-            if (start >= 0) return messages.slice(start, end);
-        }
-        return [message];
+    /** Returns the first message's key. @param {Payload[]} payloads @param {api.SendOptions} options @param {Blob} [blob] */
+    async #submit(payloads, { waitUntilStored, mayBeOvertaken, separateCaption }, blob) {
+        const { outbox } = this.#parts;
+        const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
+            const message = { ...rest, mayBeOvertaken: mayBeOvertaken || undefined };
+            const isSplit = separateCaption && text && rest.file;
+            return isSplit ? [message, { text, mentions, isCaption: true }] : { ...message, text, mentions };
+        });
+        const added = await this.#inTurn(() => outbox.add(this.address, messages, blob));
+        if (waitUntilStored) await Promise.all(added.map(({ id }) => outbox.stored(id)));
+        return added[0].key;
     }
 
     /** @param {api.Message} message */

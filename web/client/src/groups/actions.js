@@ -1,7 +1,7 @@
 // What a user can do with groups: `chat.groups`.
 
 import { xml } from '../../vendor/xmpp.js';
-import { ChatError, errorOf, ignoreRefusal, invalid, logUnexpected } from '../errors.js';
+import { ChatError, errorOf, ignoreRefusal, invalid, logUnexpected, reasonOf } from '../errors.js';
 import { derive } from '../live.js';
 import { randomId } from '../platform.js';
 import { normalise } from '../protocol/address.js';
@@ -9,7 +9,8 @@ import { describe } from '../protocol/discovery.js';
 import { publishPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { form } from '../protocol/xml.js';
-import { adminQuery, readMembers } from './members.js';
+import { adminQuery, readMembers, readMutedOthers } from './members.js';
+import { rightsIn, rightsOver } from './rights.js';
 
 /** @import * as api from '../../api.js' */
 /** @import { Connection } from '../protocol/connection.js' */
@@ -23,19 +24,45 @@ function configuration(settings) {
     return xml('query', { xmlns: ns.MUC_OWNER }, form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }));
 }
 
+/** @param {Connection} connection @param {Group} group */
+const unregister = (connection, group) =>
+    connection.request('set', xml('query', { xmlns: ns.REGISTER }, xml('remove')), group.address);
+
+/**
+ * Ends the user's affiliation. In Eider 0.4, an owner must do that by the admin request, and an admin cannot. She then remains a
+ * member who has left, as does the last owner of a public group.
+ * @param {Connection} connection
+ * @param {Group} group
+ */
+async function resign(connection, group) {
+    const demotion = adminQuery({ jid: connection.account, affiliation: 'none' });
+    try {
+        await unregister(connection, group).catch((error) =>
+            error.code === 'not-allowed' ? connection.request('set', demotion, group.address) : Promise.reject(error),
+        );
+    } catch (error) {
+        ignoreRefusal(error);
+        if (reasonOf(error).code !== 'conflict') return;
+        if (!group.info) await group.describe(connection);
+        if (!group.isPublic) throw new ChatError('last-owner', 'Choose another owner first, or delete the group.');
+    }
+}
+
 /** @implements {api.Groups} */
 export class GroupActions {
     #session;
     #groups;
     #profiles;
     #names;
+    #markers;
 
     /** @param {import('../chat.js').Parts} parts */
-    constructor({ session, groups, profiles, names }) {
+    constructor({ session, groups, profiles, names, markers }) {
         this.#session = session;
         this.#groups = groups;
         this.#profiles = profiles;
         this.#names = names;
+        this.#markers = markers;
         this.onMembers = groups.membersChanged.on;
         this.invitations = derive(session.storage.invitations, (all) =>
             all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
@@ -70,6 +97,7 @@ export class GroupActions {
         password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
         await group.join(connection, { nickname, password });
         await this.#bookmark(connection, group, true, password);
+        this.#markers.markInvitationRead(group.address);
     }
 
     /** @param {string} address */
@@ -78,6 +106,7 @@ export class GroupActions {
         const invitation = this.#session.storage.invitations.get().find(({ group }) => group === address);
         await this.#groups.removeInvitation(address);
         const to = normalise(address);
+        this.#markers.markInvitationRead(to);
         if (invitation) {
             connection.send(xml('message', { to }, xml('x', { xmlns: ns.MUC_USER }, xml('decline', { to: invitation.from }))));
         }
@@ -85,14 +114,12 @@ export class GroupActions {
         // An invitation can name any address, so it does not prove that this is a group.
         const group = this.#groups.find(to);
         if (!group || !to.includes('@')) return;
-        if (group.isSubscribed) await connection.request('set', xml('unsubscribe', { xmlns: ns.MUCSUB }), to);
-        group.learn({ isSubscribed: false, listing: 'left' });
-        const unregister = () => connection.request('set', xml('query', { xmlns: ns.REGISTER }, xml('remove')), to);
-        if (group.isLocal) await unregister().catch(ignoreRefusal);
+        if (group.isLocal) await resign(connection, group);
         // A remote server that is down must not keep the user in its group.
-        else if (group.info?.features.includes(ns.MUC)) unregister().catch(logUnexpected);
-        // This comes last, because it makes the other devices read the list again.
-        await this.#bookmark(connection, group, false);
+        else if (group.info?.features.includes(ns.MUC)) unregister(connection, group).catch(logUnexpected);
+        const unsubscribe = xml('unsubscribe', { xmlns: ns.MUCSUB });
+        if (group.isSubscribed) await connection.request('set', unsubscribe, to).catch(ignoreRefusal);
+        await this.#forget(connection, group);
     }
 
     /** @param {string} address @param {string} invitee */
@@ -128,8 +155,23 @@ export class GroupActions {
     async members(address) {
         const { connection, group } = await this.#enter(address);
         const members = await readMembers(connection, group);
+        const rights = rightsIn(group, members, connection.account);
+        if (rights.mayModerate && group.isPublic && group.isLocal) {
+            const others = await readMutedOthers(connection, group);
+            members.push(...others.filter((other) => !members.some((member) => member.address === other.address)));
+        }
         await this.#names.load(members.flatMap((member) => member.address ?? []));
-        return members.map((member) => ({ ...member, name: member.address && this.#names.of(member.address) }));
+        return members.map((member) => ({
+            ...member,
+            ...rightsOver(member, rights, connection.account),
+            name: member.address && this.#names.of(member.address),
+        }));
+    }
+
+    /** @param {string} address */
+    async rights(address) {
+        const { connection, group } = await this.#enter(address);
+        return rightsIn(group, await readMembers(connection, group), connection.account);
     }
 
     /** @param {string} address @param {string} member @param {api.Role} role */
@@ -140,6 +182,24 @@ export class GroupActions {
     /** @param {string} address @param {string} nick @param {boolean} hasVoice */
     setVoice(address, nick, hasVoice) {
         return this.#change(address, adminQuery({ nick, role: hasVoice ? 'participant' : 'visitor' }));
+    }
+
+    /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
+    async setMuted(address, member, isMuted) {
+        const { connection, group } = await this.#enter(address);
+        // Other servers can mute only occupants, and a nickname may have passed to somebody else.
+        const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
+        const nick = member.address ? occupant?.[0] : member.nickname;
+        const person = nick ? { nick } : { jid: normalise(member.address ?? '') };
+        await connection.request('set', adminQuery({ ...person, role: isMuted ? 'visitor' : 'participant' }), group.address);
+        group.noteMembers();
+    }
+
+    /** XEP-0045 §10.9 @param {string} address */
+    async delete(address) {
+        const { connection, group } = await this.#enter(address);
+        await connection.request('set', xml('query', { xmlns: ns.MUC_OWNER }, xml('destroy')), group.address);
+        await this.#forget(connection, group);
     }
 
     /**
@@ -165,6 +225,13 @@ export class GroupActions {
         if (!group) throw invalid(`${address} is not one of the user's groups.`);
         await group.ready(connection);
         return { connection, group };
+    }
+
+    /** @param {Connection} connection @param {Group} group */
+    async #forget(connection, group) {
+        group.learn({ isSubscribed: false, listing: 'left' });
+        // This comes last, because it makes the other devices read the list again.
+        await this.#bookmark(connection, group, false);
     }
 
     /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */

@@ -5,9 +5,11 @@ import { ignoreRefusal } from '../errors.js';
 import { bare } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
+/** @typedef {Omit<import('../../api.js').Member, 'assignableRoles' | 'mayBeMuted'>} Person */
+
 const ROLES = /** @type {const} */ (['owner', 'admin', 'member']);
 
-/** @param {Record<string, string>} item */
+/** @param {Record<string, string | undefined>} item */
 export const adminQuery = (item) => xml('query', { xmlns: ns.MUC_ADMIN }, xml('item', item));
 
 /** @param {import('../protocol/connection.js').Connection} connection @param {import('./group.js').Group} group */
@@ -16,12 +18,12 @@ export async function readMembers(connection, group) {
         ROLES.map((affiliation) => connection.request('get', adminQuery({ affiliation }), group.address).catch(ignoreRefusal)),
     );
 
-    /** @type {Map<string, import('../../api.js').Member>} */
+    /** @type {Map<string, Person>} */
     const members = new Map();
     for (const [index, role] of ROLES.entries()) {
         for (const { attrs } of lists[index]?.getChildren('item') ?? []) {
             const address = bare(attrs.jid ?? '');
-            members.set(address, { address, nickname: attrs.nick, role, isMuted: false, isPresent: false });
+            members.set(address, { address, nickname: attrs.nick, role, isMuted: attrs.role === 'visitor', isPresent: false });
         }
     }
     for (const [nickname, { address, affiliation, isMuted }] of group.occupants) {
@@ -29,4 +31,16 @@ export async function readMembers(connection, group) {
         members.set(address ?? `/${nickname}`, { address, nickname, role, isMuted, isPresent: true });
     }
     return [...members.values()];
+}
+
+/**
+ * The muted people without an affiliation, whom only admins may list.
+ * @param {import('../protocol/connection.js').Connection} connection
+ * @param {import('./group.js').Group} group
+ * @returns {Promise<Person[]>}
+ */
+export async function readMutedOthers(connection, group) {
+    const list = await connection.request('get', adminQuery({ affiliation: 'none' }), group.address).catch(ignoreRefusal);
+    const muted = list?.getChildren('item').filter(({ attrs }) => attrs.role === 'visitor') ?? [];
+    return muted.map(({ attrs }) => ({ address: attrs.jid, role: 'none', isMuted: true, isPresent: false }));
 }

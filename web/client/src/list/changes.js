@@ -61,7 +61,7 @@ function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isA
         // The first message lists a group, unless it is open and the user is not a member.
         if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address)) entries.refresh(address);
         unlisted.add(record);
-    } else if (record.target) {
+    } else if (record.target || (record.kind === 'message' && record.content.sources)) {
         entries.refresh(address);
     } else {
         // The outbox can find its message in the archive after an answer has arrived.

@@ -89,7 +89,7 @@ export class Unlisted {
 
     /** @param {string} address @param {MessageRecord[]} all */
     #set(address, all) {
-        const records = all.slice(-UNREAD_MAX);
+        const records = all.filter(({ kind }) => kind !== 'event').slice(-UNREAD_MAX);
         this.#recent.set(address, { records, messages: fold(records, { hasOlder: true }) });
         this.changed.emit();
     }

@@ -1,6 +1,6 @@
 // Reports others' new messages to the app: `chat.onMessage`.
 
-import { Signal } from '../live.js';
+import { isEqual, Signal } from '../live.js';
 import * as ns from '../protocol/ns.js';
 import { fold } from './fold.js';
 import { OWN } from './record.js';
@@ -13,21 +13,26 @@ const ORIGINALS_MAX = 100;
 export function announceMessages(feed) {
     /** @type {Signal<import('../../api.js').Message>} */
     const announced = new Signal();
-    /** The newest messages, so that an edit can be reported under the key of its original. @type {MessageRecord[]} */
+    /** The newest messages, so that a later part can be reported under the key of its original. @type {MessageRecord[]} */
     let originals = [];
 
     feed.arrived.on(({ record, stanza }) => {
         if (record.kind !== 'message' || record.author === OWN || record.isStep) return;
-        if (!record.target) {
+        const { text, file, sources } = record.content;
+        if (!record.target && !sources) {
             originals = [...originals, record].slice(-ORIGINALS_MAX);
-            return announced.emit(fold([record])[0]);
+            // A file that is only announced is reported with its URL.
+            if (text || !file || file.url) announced.emit(fold([record])[0]);
+            return;
         }
 
         // The edit that completes a streamed answer asks for a notification.
-        if (!stanza?.getChild('alert', ns.EIDER_NOTIFY)) return;
+        if (!sources && !stanza?.getChild('alert', ns.EIDER_NOTIFY)) return;
         const versions = originals.filter(({ conversation }) => conversation === record.conversation);
+        const before = fold(versions);
         const messages = fold([...versions, record]);
-        announced.emit(messages.find(({ isEdited }) => isEdited) ?? messages[messages.length - 1]);
+        const changed = messages.find((message, position) => !isEqual(message, before[position]));
+        if (changed) announced.emit(changed);
     });
     return announced.on;
 }

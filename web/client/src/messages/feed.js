@@ -75,6 +75,7 @@ export class Feed {
         else if (!isArchived) this.#keep(record);
         else if (arrival.stanza && !arrival.isDelayed && record.kind !== 'other') this.#closeGap(record);
 
+        if (record.kind === 'event') this.#groups.find(record.conversation)?.noteMembers();
         if (record.kind === 'error' && record.target && this.isRemote(record.conversation)) {
             // The archive has the message, but not its refusal, so it would look sent after a reload.
             this.#changeRefusals((refusals) => [...refusals, record].slice(-REFUSALS_MAX));

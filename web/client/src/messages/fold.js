@@ -1,6 +1,7 @@
 // The pure function that turns a conversation's records into its messages. It decides who may change a message.
 
 import { isEqual } from '../live.js';
+import { withSources } from './files.js';
 import { OWN, ROOM } from './record.js';
 
 /** @import { Message } from '../../api.js' */
@@ -13,6 +14,7 @@ import { OWN, ROOM } from './record.js';
  * @property {import('./record.js').Content} [content]
  * @property {Map<string, {name: string, emojis: string[]}>} [reactions] By author.
  * @property {MessageRecord} [replyEdit] The last edit that says what the message replies to.
+ * @property {string} [sourceId] The stanza-id of the stanza that has brought its file's URL.
  * @property {boolean} [isEdited]
  * @property {boolean} [hasReadMarker]
  * @property {Map<string, Reader>} [readers] In a group, those whose marker names it, by author.
@@ -74,7 +76,7 @@ function withReaders(all) {
         const { message, author } = folded;
         const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => (one === author ? [] : reader));
         lists.set(author, readBy);
-        if (readBy.length === 0) return message;
+        if (readBy.length === 0 || message.event) return message;
         if (!folded.asRead || !isEqual(folded.asRead.readBy, readBy)) folded.asRead = { ...message, readBy };
         return folded.asRead;
     });
@@ -93,6 +95,7 @@ export function foldEach(records, hasOlder) {
         index.rememberTarget(record);
         if (record.kind === 'message') addMessage(index, record, hasOlder);
         if (record.kind === 'tombstone') addTombstone(index, record);
+        if (record.kind === 'event') index.items.push({ record, state: 'sent' });
     }
 
     // After a failover, an archive can have a reaction or marker before its message.
@@ -141,6 +144,8 @@ class Index {
     items = [];
     /** By author and retraction. @type {Map<string, Item>} */
     tombstones = new Map();
+    /** The ids that retractions name, and no message has. @type {Set<string>} */
+    retractedElsewhere = new Set();
     /** @type {Map<MessageRecord, Item | undefined>} */
     #earlierTargets = new Map();
     /** @type {Map<string, Item>} */
@@ -176,23 +181,29 @@ class Index {
      * @param {MessageRecord} record
      */
     rememberTarget(record) {
-        if (record.kind === 'retraction') this.#earlierTargets.set(record, this.#findRetracted(record));
+        if (record.kind === 'retraction') this.#earlierTargets.set(record, this.#findNamed(record));
         if (record.kind === 'reactions') this.#earlierTargets.set(record, this.referredToBy(record, record.target));
         if (record.kind === 'message' && record.content.reply) {
             this.#earlierTargets.set(record, this.referredToBy(record, record.content.reply.id));
         }
     }
 
+    /** The author's own message that has announced a file. @param {MessageRecord} record @param {string} id */
+    announcement(record, id) {
+        const item = this.#findNamed({ ...record, target: id });
+        return item?.record.author === record.author && (item.content?.file || item.retracted) ? item : undefined;
+    }
+
     /** Only a unique id can name a later message. @param {MessageRecord & {kind: 'retraction'}} record */
     retractedBy(record) {
         const earlier = this.#earlierTargets.get(record);
         if (earlier) return earlier;
-        const later = this.#findRetracted(record);
+        const later = this.#findNamed(record);
         return [later?.record.ids.origin, later?.record.ids.stanza].includes(record.target) ? later : undefined;
     }
 
     /** In a group, some clients name their own id instead of the stanza-id. @param {MessageRecord & {target: string}} record */
-    #findRetracted({ isGroup, author, target }) {
+    #findNamed({ isGroup, author, target }) {
         return (isGroup ? this.#byStanzaId.get(target) : undefined) ?? this.sentBy(author, target);
     }
 
@@ -221,17 +232,28 @@ function noteFailure(item, change) {
 /** @param {Index} index @param {MessageRecord & {kind: 'message'}} record @param {boolean} hasOlder */
 function addMessage(index, record, hasOlder) {
     const { author, content, target } = record;
+    const announcement = content.sources && !record.isUnverified && index.announcement(record, content.sources.id);
+    if (announcement) return addSources(index, announcement, record);
     if (!target || record.isUnverified) return void index.add(record, { content });
 
     const original = index.sentBy(author, target);
     if (original && !noteFailure(original, record)) {
-        original.content = { ...content, reply: content.reply ?? original.content?.reply };
+        const { reply, captionOf, isForwarded } = original.content ?? {};
+        original.content = { ...content, reply: content.reply ?? reply, captionOf, isForwarded };
         if (content.reply) original.replyEdit = record;
         original.isEdited = true;
         index.addVersion(original, record);
     } else if (!original && !hasOlder && !record.isStep) {
         index.addVersion(index.add(record, { content, isEdited: true }), { author, ids: { id: target } });
     }
+}
+
+/** @param {Index} index @param {Item} item @param {MessageRecord & {kind: 'message'}} record */
+function addSources(index, item, record) {
+    const { sources } = record.content;
+    if (item.content && sources) item.content = { ...item.content, ...withSources(item.content, sources) };
+    item.sourceId ??= record.ids.stanza;
+    index.addVersion(item, record);
 }
 
 /**
@@ -253,6 +275,7 @@ function addTombstone(index, record) {
  */
 function retract(index, record) {
     const item = index.retractedBy(record);
+    if (!item && !record.isUnverified && !record.unsent?.error) index.retractedElsewhere.add(record.target);
     if (!item || record.isUnverified || noteFailure(item, record)) return;
     if (record.author === ROOM) item.retracted ??= { by: 'moderator', reason: record.reason };
     else if (record.author === item.record.author) item.retracted ??= { by: 'sender' };
@@ -294,12 +317,28 @@ function summariseReactions({ reactions }) {
 /** @param {Item} item */
 const visibleContent = (item) => (item.retracted ? undefined : item.content);
 
+/** @param {Item} item @param {Index} index @returns {Message['replyTo']} */
+function quotationOf(item, index) {
+    const reply = visibleContent(item)?.reply;
+    if (!reply) return undefined;
+    const { id } = reply;
+    const original = index.referredToBy(item.replyEdit ?? item.record, id);
+    if (!original) return index.retractedElsewhere.has(id) ? { id, text: '', isRetracted: true } : reply;
+
+    const key = keyOf(original.record);
+    if (original.retracted) return { id, key, text: '', isRetracted: true };
+    const { text = '', file } = original.content ?? {};
+    return { id, key, text, ...(file && { file }) };
+}
+
 /** @param {Item} item @param {Index} index @returns {Message} */
 function toMessage(item, index) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
-    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, reply } = visibleContent(item) ?? {};
-    const original = reply && index.referredToBy(item.replyEdit ?? record, reply.id);
+    const content = visibleContent(item);
+    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, isForwarded, isUnstyled } = content ?? {};
+    const moreFiles = content?.moreFiles?.filter(({ url }) => url);
+    const captioned = index.sentBy(record.author, content?.captionOf);
     const isOwn = record.author === OWN;
     return {
         key: keyOf(record),
@@ -310,14 +349,19 @@ function toMessage(item, index) {
         time,
         text,
         file,
+        moreFiles: moreFiles?.length ? moreFiles : undefined,
+        captionOf: captioned && visibleContent(captioned)?.file ? keyOf(captioned.record) : undefined,
+        isForwarded,
+        isUnstyled,
+        event: record.kind === 'event' ? record.event : undefined,
         elements,
         mentions,
         invitesTo,
         unsupported,
         retracted,
         error,
-        ids,
-        replyTo: original ? { ...reply, key: keyOf(original.record), text: visibleContent(original)?.text ?? '' } : reply,
+        ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,
+        replyTo: quotationOf(item, index),
         reactions: retracted ? [] : summariseReactions(item),
         isEdited: Boolean(item.isEdited) && !retracted,
         state,

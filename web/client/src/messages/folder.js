@@ -11,7 +11,10 @@ function linksOf(record) {
     const { id, origin, stanza } = record.ids;
     const links = [id, origin, stanza || keyOf(record)];
     if ('target' in record) links.push(record.target);
-    if (record.kind === 'message') links.push(record.content.reply?.id);
+    if (record.kind === 'message') {
+        const { reply, captionOf, sources } = record.content;
+        links.push(reply?.id, captionOf, sources?.id);
+    }
     if (record.kind === 'tombstone') links.push(record.retraction);
     return new Set(links.flatMap((link) => link || []));
 }

@@ -9,7 +9,7 @@ import { randomId } from '../platform.js';
 import { eventOf, publishPrivate, readPrivate } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
-import { READERS_MAX } from './fold.js';
+import { fold, READERS_MAX } from './fold.js';
 import { OWN } from './record.js';
 
 /** @import { Message } from '../../api.js' */
@@ -21,6 +21,7 @@ import { OWN } from './record.js';
  * @property {string} conversation
  * @property {string} [id] The id of somebody else's message, who is told that it was read.
  * @property {string} [stanza] The position up to which the conversation was read.
+ * @property {string} [announcement] That message's stanza-id, if a second stanza has brought its file's URL.
  * @property {string[]} keys That message, and the user's own ones that follow it.
  * @property {boolean} [endsUnreadMark]
  */
@@ -66,7 +67,8 @@ export class Markers {
         feed.arrived.on(({ record, stanza, isCarbon }) => {
             const { conversation, ids } = record;
             if (record.author === OWN && record.kind === 'read') this.#move(conversation, record.target);
-            const wantsReceipt = record.kind === 'message' && stanza?.getChild('request', ns.RECEIPTS);
+            const isReadable = record.kind === 'message' && record.content.unsupported !== 'encrypted';
+            const wantsReceipt = isReadable && stanza?.getChild('request', ns.RECEIPTS);
             // A receipt reveals that the user is online.
             if (wantsReceipt && !isCarbon && record.author !== OWN && contacts.seesPresence(conversation)) {
                 session.connection?.send(markerMessage(conversation, xml('received', { xmlns: ns.RECEIPTS, id: ids.id })));
@@ -117,16 +119,25 @@ export class Markers {
         }
 
         const stored = first.isOwn ? messages.filter(({ ids }) => ids.stanza).at(-1) : first;
+        const ids = (stored ?? entries.get(conversation)?.latest)?.ids;
         /** @type {Mark} */
         const mark = {
             conversation,
             id: first.isOwn ? undefined : first.ids.id,
-            stanza: (stored ?? entries.get(conversation)?.latest)?.ids.stanza,
+            stanza: ids?.source ?? ids?.stanza,
+            announcement: ids?.source && ids.stanza,
             keys,
             endsUnreadMark: endsUnreadMark || (last?.endsUnreadMark && this.#unsent.has(last)),
         };
         this.#add(mark);
         this.#store((marks) => [...marks.filter((other) => other.conversation !== conversation), mark]);
+    }
+
+    /** An invitation that has been answered has been read, even if its chat was not opened. @param {string} group */
+    markInvitationRead(group) {
+        for (const { latest, unread } of this.#parts.entries.all?.values() ?? []) {
+            if (unread === 1 && latest?.kind === 'message' && latest.content.invitesTo === group) this.markRead(fold([latest]));
+        }
     }
 
     /** @param {Mark} mark */
@@ -165,15 +176,16 @@ export class Markers {
     }
 
     /** @param {Connection} connection @param {Mark} mark */
-    async #send(connection, { conversation, id, stanza }) {
+    async #send(connection, { conversation, id, stanza, announcement }) {
         const { groups, entries } = this.#parts;
         const group = groups.find(conversation);
         const isRead = entries.get(conversation) && entries.isRead(conversation);
-        if (!group && id && (await sendMarker(connection, conversation, id))) return;
+        if (!group && id && (await sendMarker(connection, conversation, id)) && !announcement) return;
         if (!stanza || isRead) return;
 
         if (group && id && (await this.#isSmall(connection, group).catch(ignoreRefusal))) {
-            connection.send(markerMessage(conversation, xml('displayed', { xmlns: ns.MARKERS, id: stanza }), 'groupchat'));
+            const marker = xml('displayed', { xmlns: ns.MARKERS, id: announcement ?? stanza });
+            connection.send(markerMessage(conversation, marker, 'groupchat'));
         }
         const position = xml('stanza-id', { xmlns: ns.STANZA_ID, by: group ? conversation : connection.account, id: stanza });
         const item = xml('item', { id: conversation }, xml('displayed', { xmlns: ns.DISPLAYED }, position));

@@ -4,15 +4,21 @@ import { bare, resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { toPlain } from '../protocol/xml.js';
 import { errorOf, reasonOf } from '../errors.js';
-import { readFile } from './files.js';
+import { readFiles, readSources, withoutLinks } from './files.js';
 import { readMentions } from './mentions.js';
 
 /** @import { Message, Reason } from '../../api.js' */
 /** @import { Element } from '../../vendor/xmpp.js' */
 
 /**
- * @typedef {Pick<Message, 'text' | 'file' | 'elements' | 'invitesTo' | 'unsupported'>
- *     & {reply?: {id: string, text: string}, mentions?: Message['mentions']}} Content
+ * @typedef {object} Links
+ * @property {{id: string, text: string}} [reply]
+ * @property {Message['mentions']} [mentions]
+ * @property {string} [captionOf] The origin-id of a message with a file.
+ * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
+ *
+ * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'unsupported' | 'isForwarded' | 'isUnstyled'>
+ *     & import('./files.js').Files & Links} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
  *     | {kind: 'tombstone', retracted: Message['retracted'], retraction?: string}
@@ -20,6 +26,7 @@ import { readMentions } from './mentions.js';
  *     | {kind: 'reactions', target: string, emojis: string[]}
  *     | {kind: 'delivered' | 'read', target: string}
  *     | {kind: 'error', target: string, error: Reason}
+ *     | {kind: 'event', event: Message['event']}
  *     | {kind: 'other'}} Payload A message with a target is an edit.
  *
  * @typedef {object} Author
@@ -51,6 +58,7 @@ import { readMentions } from './mentions.js';
 export const OWN = 'own';
 /** The author of what a group itself announces. */
 export const ROOM = 'room';
+const EVENTS = /** @type {const} */ (['joined', 'left', 'removed']);
 const STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
 
 /**
@@ -112,6 +120,9 @@ export function readPayload(stanza) {
     // The body of an invitation is only for apps that cannot read it.
     if (stanza.getChild('x', ns.MUC_USER)?.getChild('invite')) return { kind: 'other' };
 
+    const event = readEvent(stanza);
+    if (event) return { kind: 'event', event };
+
     const tombstone = stanza.getChild('retracted', ns.RETRACT);
     if (tombstone) {
         const isModerated = type === 'groupchat' && tombstone.getChild('moderated', ns.MODERATE);
@@ -144,8 +155,15 @@ export function readPayload(stanza) {
     if (delivered) return { kind: 'delivered', target: delivered };
 
     // The server counts these as unread, so the user must be able to read them.
-    const isCounted = stanza.getChild('body') || stanza.getChild('file-sharing', ns.FILE_SHARING);
-    return isCounted ? { kind: 'message', content: { text: '', elements: [] } } : { kind: 'other' };
+    return stanza.getChild('body') ? { kind: 'message', content: { text: '', elements: [] } } : { kind: 'other' };
+}
+
+/** Only the group itself can announce a change of its members. @param {Element} stanza @returns {Message['event']} */
+function readEvent(stanza) {
+    const { change, jid, nick } = stanza.getChild('membership', ns.EIDER_MEMBERSHIP)?.attrs ?? {};
+    const type = EVENTS.find((one) => one === change);
+    const isFromGroup = stanza.attrs.type === 'groupchat' && !resourceOf(stanza.attrs.from ?? '');
+    return type && isFromGroup ? { type, address: jid, nickname: nick } : undefined;
 }
 
 /** @param {Element} stanza @returns {Content | undefined} */
@@ -168,12 +186,22 @@ function readContent(stanza) {
         .getChildElements()
         .filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? ns.CLIENT))
         .map(toPlain);
-    const file = readFile(stanza);
-    if (!body && !file && !(elements.length && stanza.getChild('store', ns.HINTS))) return undefined;
+    const files = readFiles(stanza);
+    if (!body && !files.file && !(elements.length && stanza.getChild('store', ns.HINTS))) return undefined;
 
     const { text, reply } = splitReply(stanza, body);
-    const shown = file && text.endsWith(file.url) ? text.slice(0, -file.url.length).trimEnd() : text;
-    return { text: shown, file, reply, elements, mentions: readMentions(stanza, body, shown, body.length - text.length) };
+    const shown = withoutLinks(stanza, text, files);
+    return {
+        ...files,
+        text: shown,
+        reply,
+        elements,
+        mentions: readMentions(stanza, body, shown, body.length - text.length),
+        sources: readSources(stanza),
+        captionOf: stanza.getChild('caption', ns.EIDER_CLIENT)?.attrs.of,
+        isUnstyled: stanza.getChild('unstyled', ns.STYLING) && true,
+        isForwarded: stanza.getChild('copy', ns.EIDER_CLIENT) && true,
+    };
 }
 
 /**

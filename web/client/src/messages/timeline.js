@@ -33,6 +33,7 @@ export class Timeline {
     #parts;
     #address;
     #around;
+    #showsEvents;
     /** @type {Row[]} */
     #rows = [];
     /** @type {MessageRecord[]} */
@@ -51,14 +52,15 @@ export class Timeline {
     /**
      * @param {import('../chat.js').Parts} parts
      * @param {string} address
-     * @param {string | undefined} around A stanza-id.
+     * @param {{around?: api.Message, events?: boolean}} options
      * @param {() => void} onClose
      */
-    constructor(parts, address, around, onClose) {
+    constructor(parts, address, { around, events = false }, onClose) {
         const { session, feed, groups, outbox } = parts;
         this.#parts = parts;
         this.#address = address;
-        this.#around = around;
+        this.#around = around?.ids.stanza;
+        this.#showsEvents = events;
         this.#sync = new Job(session, (connection) => this.#inTurn(() => this.#synchronise(connection)));
         this.#unsent = new Value(outbox.records(address));
         this.#subscriptions = [
@@ -215,6 +217,7 @@ export class Timeline {
             const ids = new Set(archived.map((record) => record.ids.stanza));
             messages = messages.filter((message) => ids.has(message.ids.stanza));
         }
+        if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
         this.#state.set({ ...this.#window, messages: reuse(this.get().messages, messages, (message) => message.key) });
     }
 }

@@ -24,7 +24,7 @@ export function compose(entry, isGroup) {
 
 /** @param {Entry} entry @param {boolean} isGroup */
 function payload(entry, isGroup) {
-    const { text, url, reply, elements, replaces, retracts, reactions } = entry;
+    const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
     if (reactions) {
         const emojis = reactions.emojis.map((emoji) => xml('reaction', {}, emoji));
         return xml('reactions', { xmlns: ns.REACTIONS, id: reactions.id }, emojis);
@@ -37,7 +37,8 @@ function payload(entry, isGroup) {
         ];
     }
 
-    const quotation = reply?.text ? `> ${reply.text}\n` : '';
+    // Other apps show a file only if the whole body is its URL.
+    const quotation = reply?.text && (text || !entry.file) ? `> ${reply.text}\n` : '';
     const body = quotation + [text, url].filter(Boolean).join('\n');
     return [
         body && xml('body', {}, body),
@@ -46,6 +47,8 @@ function payload(entry, isGroup) {
         quotation &&
             xml('fallback', { xmlns: ns.FALLBACK, for: ns.REPLY }, xml('body', { start: 0, end: [...quotation].length })),
         writeMentions(entry, quotation),
+        captionOf && xml('caption', { xmlns: ns.EIDER_CLIENT, of: captionOf }),
+        isForwarded && xml('copy', { xmlns: ns.EIDER_CLIENT }),
         replaces && xml('replace', { xmlns: ns.CORRECT, id: replaces }),
         !isGroup && [xml('request', { xmlns: ns.RECEIPTS }), xml('markable', { xmlns: ns.MARKERS })],
         xml('active', { xmlns: ns.CHAT_STATES }),

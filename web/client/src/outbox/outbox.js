@@ -26,6 +26,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {string} [retracts]
  * @property {{id: string, emojis: string[]}} [reactions]
  * @property {boolean} [mayBeOvertaken] Whether its upload runs beside the queue.
+ * @property {boolean} [isForwarded] Its `uri` is then the original's URL.
  * @property {string} [changes] The key of the message that this edits, retracts or reacts to.
  *
  * @typedef {object} Attempt It is stored before the stanza is written to the socket.
@@ -39,6 +40,8 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {boolean} isGroup False can also mean that the groups were not loaded yet.
  * @property {number} time
  * @property {number} tab The tab that has queued it, or made the last attempt.
+ * @property {string} [captionOf] The id of the entry with the file that this text belongs to.
+ * @property {number} [uploadingAt] It shows the other tabs that the upload is still running.
  * @property {Attempt} [attempt]
  * @property {{state: 'failed' | 'unconfirmed', error: Reason}} [failure]
  *
@@ -48,13 +51,22 @@ import { nextMessage, nextUpload } from './turns.js';
 /** The key of the message at which an entry is shown. @param {Entry} entry */
 const shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: OWN, ids: { origin: id }, time });
 
-/** Recipients would show an edit without its original as a new message. @param {Entry[]} entries */
-function failOrphanedEdits(entries) {
-    return entries.map((entry) => {
-        if (!entry.replaces || entry.failure) return entry;
-        const failure = entries.find(({ id }) => id === entry.replaces)?.failure;
-        return failure?.state === 'failed' ? { ...entry, failure } : entry;
+/** Recipients would show an edit without its original as a new message, and a caption without its file. @param {Entry[]} all */
+function failOrphans(all) {
+    /** @type {Map<string | undefined, Entry['failure']>} */
+    const failures = new Map();
+    return all.map((entry) => {
+        const failure = entry.failure ?? failures.get(entry.replaces ?? entry.captionOf);
+        if (failure?.state === 'failed') failures.set(entry.id, failure);
+        return failure === entry.failure ? entry : { ...entry, failure };
     });
+}
+
+/** The entries that are shown at a message, or at its caption. @param {Entry[]} entries @param {string} to @param {string} key */
+function entriesAt(entries, to, key) {
+    const file = entries.find((entry) => !entry.changes && shownAt(entry) === key);
+    const caption = file && entries.find(({ captionOf }) => captionOf === file.id);
+    return entries.filter((entry) => entry.to === to && [key, caption && shownAt(caption)].includes(shownAt(entry)));
 }
 
 export class Outbox {
@@ -79,28 +91,31 @@ export class Outbox {
         parts.session.online.on(() => this.#wakeSenders());
     }
 
-    /** @param {string} to @param {Payload} payload @param {Blob} [blob] */
-    async add(to, payload, blob) {
+    /**
+     * Adds all or none.
+     * @param {string} to
+     * @param {(Payload & {isCaption?: boolean})[]} payloads A caption follows its file.
+     * @param {Blob} [blob] The first one's file.
+     */
+    async add(to, payloads, blob) {
         const { session, groups } = this.#parts;
         await session.opened;
         session.assertRunning();
-        /** @type {Entry} */
-        const entry = {
-            ...payload,
-            id: randomId(),
-            to,
-            isGroup: Boolean(groups.find(to)),
-            time: session.clock.now(),
-            tab: this.#storage.tab,
-        };
-        // This throws if the app's elements are invalid.
-        const { kind } = this.recordOf(entry);
-        // No timeline would show such a message, or its failure.
-        if (!entry.changes && kind !== 'message') throw invalid('The elements need a namespace of your own.');
+        const progress = { to, isGroup: Boolean(groups.find(to)), time: session.clock.now(), tab: this.#storage.tab };
+        /** @type {Entry[]} */
+        const added = [];
+        for (const { isCaption, ...payload } of payloads) {
+            const entry = { ...payload, ...progress, id: randomId(), captionOf: isCaption ? added.at(-1)?.id : undefined };
+            // This throws if the app's elements are invalid.
+            const { kind } = this.recordOf(entry);
+            // No timeline would show such a message, or its failure.
+            if (!entry.changes && kind !== 'message') throw invalid('The elements need a namespace of your own.');
+            added.push(entry);
+        }
 
-        if (blob) await this.#storage.setFile(entry.id, new Uint8Array(await blob.arrayBuffer()));
-        await this.entries.update((entries) => failOrphanedEdits([...entries, entry]));
-        return { key: shownAt(entry), id: entry.id };
+        if (blob) await this.#storage.setFile(added[0].id, new Uint8Array(await blob.arrayBuffer()));
+        await this.entries.update((entries) => failOrphans([...entries, ...added]));
+        return added.map((entry) => ({ key: shownAt(entry), id: entry.id }));
     }
 
     /** Resolves when the server has stored an entry that was just added. @param {string} id @returns {Promise<void>} */
@@ -139,12 +154,12 @@ export class Outbox {
                 isChanged = true;
                 return { ...stored, ...changes };
             });
-            return failOrphanedEdits(changed);
+            return failOrphans(changed);
         });
         return isChanged;
     }
 
-    /** @param {(entry: Entry) => boolean} matches */
+    /** @param {(entry: Entry, position: number, entries: Entry[]) => boolean} matches */
     async remove(matches) {
         /** @type {Entry[]} */
         let removed = [];
@@ -165,7 +180,9 @@ export class Outbox {
      */
     async retry(to, key) {
         await this.entries.update((entries) => {
-            const failed = entries.filter((entry) => entry.failure && entry.to === to && shownAt(entry) === key);
+            const captionOf = entries.find((entry) => shownAt(entry) === key)?.captionOf;
+            const file = entries.find(({ id }) => id === captionOf);
+            const failed = entriesAt(entries, to, file ? shownAt(file) : key).filter((entry) => entry.failure);
             const again = failed.map((entry) => ({ ...entry, failure: undefined, attempt: undefined, tab: this.#storage.tab }));
             return [...entries.filter((entry) => !failed.includes(entry)), ...again];
         });
@@ -178,8 +195,11 @@ export class Outbox {
      */
     discard(to, key) {
         let isTooLate = false;
-        return this.remove((entry) => {
-            if (entry.to !== to || shownAt(entry) !== key) return false;
+        /** @type {Entry[] | undefined} */
+        let discarded;
+        return this.remove((entry, _, entries) => {
+            discarded ??= entriesAt(entries, to, key);
+            if (!discarded.includes(entry)) return false;
             isTooLate ||= Boolean(entry.attempt) && !entry.failure;
             return !isTooLate;
         });
@@ -196,13 +216,10 @@ export class Outbox {
         const { id, to, time, file, url } = entry;
         const group = this.#parts.groups.find(to);
         const isGroup = entry.isGroup || Boolean(group);
-        let payload = readPayload(compose(entry, isGroup));
-        if (file && !url) {
-            const content = payload.kind === 'message' ? payload.content : { text: '', elements: [] };
-            payload = {
-                kind: 'message',
-                content: { ...content, file: { ...infoOf(file), progress: this.uploads.get(id) ?? 0 } },
-            };
+        // The URL is a placeholder, without which a file would have no content.
+        const payload = readPayload(compose(file && !url ? { ...entry, url: 'https://localhost' } : entry, isGroup));
+        if (file && !url && payload.kind === 'message') {
+            payload.content.file = { ...infoOf(payload.content.file ?? file), progress: this.uploads.get(id) ?? 0 };
         }
         const author = { author: OWN, sender: this.#parts.session.account, nickname: group?.nickname };
         return { conversation: to, isGroup, ids: { id, origin: id }, time, ...author, ...payload };

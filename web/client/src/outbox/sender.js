@@ -98,7 +98,7 @@ export class Sender {
 
     /** @param {Connection} connection @param {Entry} entry */
     async #takeOver(connection, entry) {
-        const state = `${entry.id} ${entry.tab} ${entry.attempt?.id}`;
+        const state = `${entry.id} ${entry.tab} ${entry.attempt?.id} ${entry.uploadingAt}`;
         if (this.#waiting?.state !== state || this.#waiting.connection !== connection) {
             this.#waiting = { state, connection, due: performance.now() + TAKEOVER_MS };
         }

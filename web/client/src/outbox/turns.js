@@ -11,7 +11,8 @@ export function nextMessage(entries) {
     const attempted = entries.find((entry) => entry.attempt);
     if (attempted) return attempted;
 
-    const position = entries.findIndex((entry) => !uploadsAside(entry));
+    const aside = entries.filter(uploadsAside).map(({ id }) => id);
+    const position = entries.findIndex(({ id, captionOf }) => !aside.includes(captionOf ?? id));
     const next = entries[position];
     if (position <= 0) return next;
     // Files keep their order, and nothing arrives before the message that it names.

@@ -1,8 +1,13 @@
 // Uploads the file of an entry (XEP-0363), and stores its URL in the entry.
 
 import { xml } from '../../vendor/xmpp.js';
-import { ChatError } from '../errors.js';
+import { ChatError, logUnexpected } from '../errors.js';
+import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
+
+/** @import { Connection } from '../protocol/connection.js' */
+/** @import { Session } from '../session.js' */
+/** @import { Entry, Outbox } from './outbox.js' */
 
 /**
  * @typedef {object} Transfer
@@ -16,16 +21,48 @@ import * as ns from '../protocol/ns.js';
 /** XEP-0363 §5 allows no others. */
 const HEADERS = ['authorization', 'cookie', 'expires'];
 const STALL_MS = 60_000;
+/** Well within the time after which another tab takes over. */
+const HEARTBEAT_MS = 5000;
+const DOWNLOAD_MS = 300_000;
+const DOWNLOAD_BYTES_MAX = 200_000_000;
 const CHUNK_BYTES = 65_536;
 
 /**
- * @param {import('../session.js').Session} session
- * @param {import('../protocol/connection.js').Connection} connection
- * @param {import('./outbox.js').Outbox} outbox
- * @param {import('./outbox.js').Entry} entry
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {Outbox} outbox
+ * @param {Entry} entry
  */
 export async function upload(session, connection, outbox, entry) {
-    const body = await bodyOf(session, entry);
+    let cancelBeat = () => {};
+    let beatAt = performance.now();
+    // Browsers delay the timers of a hidden tab, but not its progress events.
+    function beat() {
+        cancelBeat();
+        cancelBeat = connection.after(HEARTBEAT_MS, beat);
+        if (performance.now() - beatAt < HEARTBEAT_MS / 2) return;
+        beatAt = performance.now();
+        outbox.change(entry, { uploadingAt: Date.now() }).catch(logUnexpected);
+    }
+    beat();
+    try {
+        const body = entry.isForwarded ? await download(session, connection, entry) : await bodyOf(session, entry);
+        const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
+        await outbox.change(entry, uploaded);
+    } finally {
+        cancelBeat();
+    }
+}
+
+/**
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {Outbox} outbox
+ * @param {Entry} entry
+ * @param {Transfer['body']} body
+ * @param {() => void} onProgress
+ */
+async function transfer(session, connection, outbox, entry, body, onProgress) {
     const size = 'size' in body ? body.size : body.length;
     if (size === 0) throw new ChatError('upload-failed', 'The file is empty.');
     if (!session.services?.uploads) throw new ChatError('unsupported', 'The server does not accept files.');
@@ -62,13 +99,14 @@ export async function upload(session, connection, outbox, entry) {
             cancelDeadline = connection.after(STALL_MS, abort);
             outbox.uploads.set(entry.id, sent / size);
             outbox.changed.emit();
+            onProgress();
         },
     }).catch(() => 0);
     for (const unsubscribe of subscriptions) unsubscribe();
     outbox.uploads.delete(entry.id);
 
     const uploaded = { url: slot?.getChild('get')?.attrs.url, file: entry.file && { ...entry.file, size } };
-    if (status >= 200 && status < 300) return void (await outbox.change(entry, uploaded));
+    if (status >= 200 && status < 300) return uploaded;
     throw (
         connection.error ??
         new ChatError('upload-failed', `The upload has failed${status ? ` with status ${status}` : ''}.`, true)
@@ -76,8 +114,38 @@ export async function upload(session, connection, outbox, entry) {
 }
 
 /**
- * @param {import('../session.js').Session} session
- * @param {import('./outbox.js').Entry} entry
+ * A forwarded file is copied, because the original is deleted with its message. Somebody else has chosen its URL, which could
+ * be in the device's own network, so only the user's server is asked. Without a result, the link is forwarded.
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {Entry} entry
+ */
+async function download({ options, services, account }, connection, { uri = '' }) {
+    /** @param {string} url */
+    const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
+    const host = hostOf(uri);
+    if (!host || ![domainOf(account), services?.uploads, hostOf(options.url)].includes(host)) return undefined;
+
+    const controller = new AbortController();
+    const abort = () => controller.abort();
+    const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
+    try {
+        const response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, { credentials: 'omit', signal: controller.signal });
+        if ([404, 410].includes(response.status)) throw new ChatError('upload-failed', 'The file has been deleted.');
+        const size = Number(response.headers.get('content-length'));
+        const fits = size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
+        return response.ok && fits ? await response.blob() : undefined;
+    } catch (error) {
+        if (connection.error || error instanceof ChatError) throw connection.error ?? error;
+        return undefined;
+    } finally {
+        for (const stop of stops) stop();
+    }
+}
+
+/**
+ * @param {Session} session
+ * @param {Entry} entry
  * @returns {Promise<Transfer['body']>}
  */
 async function bodyOf(session, { id, uri }) {

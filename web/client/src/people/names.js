@@ -1,8 +1,8 @@
 // The names of many people, without their vCards.
 
 import { xml } from '../../vendor/xmpp.js';
-import { ignoreRefusal } from '../errors.js';
-import { bare } from '../protocol/address.js';
+import { ignoreRefusal, logUnexpected } from '../errors.js';
+import { bare, domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { serial } from '../tasks.js';
 import { CACHE_MS } from './profiles.js';
@@ -12,6 +12,7 @@ const PEOPLE_PER_REQUEST = 100;
 export class Names {
     #session;
     #contacts;
+    #profiles;
     /** @type {Map<string, {name?: string, time: number}>} */
     #cache = new Map();
     /** A caller often wants the names that the previous one is loading. */
@@ -21,6 +22,7 @@ export class Names {
     constructor({ session, contacts, profiles }) {
         this.#session = session;
         this.#contacts = contacts;
+        this.#profiles = profiles;
         profiles.changed.on((address) => {
             const cached = this.#cache.get(address);
             if (cached) cached.time = 0;
@@ -52,6 +54,20 @@ export class Names {
         const items = addresses.map((jid) => xml('item', { jid }));
         const result = await this.#session.request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items)).catch(ignoreRefusal);
         const names = new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs.name]));
-        for (const address of addresses) this.#cache.set(address, { name: names.get(address), time: Date.now() });
+        for (const address of addresses) {
+            // Another server can take long to answer, and must not learn that the user looks at a stranger.
+            const asksRemote = this.#contacts.has(address) && domainOf(address) !== domainOf(this.#session.account);
+            const known = asksRemote ? this.#cache.get(address)?.name : undefined;
+            this.#cache.set(address, { name: names.get(address) ?? known, time: Date.now() });
+            if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(logUnexpected);
+        }
+    }
+
+    /** @param {string} address */
+    async #loadNickname(address) {
+        const name = await this.#profiles.nickname(address);
+        if (name === this.#cache.get(address)?.name) return;
+        this.#cache.set(address, { name, time: Date.now() });
+        this.#profiles.changed.emit(address);
     }
 }

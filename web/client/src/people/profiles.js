@@ -1,10 +1,12 @@
-// Names and pictures, from vCards (XEP-0054). The server converts the picture for apps that use XEP-0084.
+// Names and pictures, from vCards (XEP-0054). The server converts the picture for apps that use XEP-0084. Since 0.5.0, it also
+// keeps the name equal to the nickname of XEP-0172, which other servers do not.
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal, invalid } from '../errors.js';
 import { Signal } from '../live.js';
 import { binary } from '../platform.js';
-import { bare } from '../protocol/address.js';
+import { bare, domainOf } from '../protocol/address.js';
+import { itemsOf, pubsub } from '../protocol/items.js';
 import * as ns from '../protocol/ns.js';
 import { fromBase64 } from '../protocol/xml.js';
 
@@ -13,6 +15,7 @@ import { fromBase64 } from '../protocol/xml.js';
 
 /** SVG can contain scripts. */
 const PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
+const NAME_CHARACTERS = 255;
 export const CACHE_MS = 300_000;
 
 export class Profiles {
@@ -48,13 +51,20 @@ export class Profiles {
     get(address) {
         const cached = this.#cache.get(address);
         if (cached && (Date.now() - cached.time < CACHE_MS || !this.#session.connection)) return cached.profile;
-        const profile = this.#card(address).then((card) => ({
-            name: card?.getChildText('FN') || card?.getChildText('NICKNAME') || undefined,
+        const profile = this.#card(address).then(async (card) => ({
+            name: card?.getChildText('FN') || (await this.nickname(address)) || card?.getChildText('NICKNAME') || undefined,
             picture: readPicture(card?.getChild('PHOTO')),
         }));
         this.#cache.set(address, { profile, time: Date.now() });
         profile.catch(() => this.#cache.delete(address));
         return profile;
+    }
+
+    /** @param {string} address */
+    async nickname(address) {
+        if (domainOf(address) === this.#session.services?.rooms) return undefined;
+        const items = await itemsOf(this.#session.request('get', pubsub(xml('items', { node: ns.NICKNAME })), address));
+        return items.at(-1)?.getChildText('nick')?.trim().slice(0, NAME_CHARACTERS) || undefined;
     }
 
     /**

@@ -3,10 +3,11 @@
 import { xml } from '../../vendor/xmpp.js';
 import { domainOf } from './address.js';
 import * as ns from './ns.js';
+import { fieldOf, isTrue } from './xml.js';
 
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from './connection.js' */
-/** @typedef {{rooms?: string, uploads?: string, pubsub?: string}} Services */
+/** @typedef {{rooms?: string, uploads?: string, pubsub?: string, fileBytesMax?: number}} Services */
 
 const FEATURES = [
     ns.CAPS,
@@ -60,6 +61,8 @@ export async function describe(connection, address) {
         name: identities[0]?.attrs.name,
         kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
         features: info?.getChildren('feature').map(({ attrs }) => attrs.var) ?? [],
+        membersMayInvite: isTrue(fieldOf(info, 'muc#roomconfig_allowinvites') ?? undefined),
+        fileBytesMax: Number(fieldOf(info, 'max-file-size')) || undefined,
     };
 }
 
@@ -78,6 +81,7 @@ export async function findServices(connection) {
     );
     const own = services.filter((service) => !service?.kinds.some((kind) => kind.startsWith('gateway/')));
     /** @param {string} kind */
-    const find = (kind) => own.find((service) => service?.kinds.includes(kind))?.address;
-    return { rooms: find('conference/text'), uploads: find('store/file'), pubsub: find('pubsub/service') };
+    const find = (kind) => own.find((service) => service?.kinds.includes(kind));
+    const { address: uploads, fileBytesMax } = find('store/file') ?? {};
+    return { rooms: find('conference/text')?.address, uploads, pubsub: find('pubsub/service')?.address, fileBytesMax };
 }

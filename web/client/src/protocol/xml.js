@@ -21,9 +21,9 @@ export const isTrue = (value) => value === 'true' || value === '1';
 /** @param {string} text */
 export const fromBase64 = (text) => fromBinary(atob(text));
 
-/** The value of a field in an element's form. @param {Element | undefined} parent @param {string} name */
+/** The value of a field in an element's forms. @param {Element | undefined} parent @param {string} name */
 export function fieldOf(parent, name) {
-    const fields = parent?.getChild('x', ns.FORMS)?.getChildren('field');
+    const fields = parent?.getChildren('x', ns.FORMS).flatMap((one) => one.getChildren('field'));
     return fields?.find(({ attrs }) => attrs.var === name)?.getChildText('value');
 }
 

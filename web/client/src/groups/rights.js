@@ -1,0 +1,41 @@
+// What the user may do in a group (XEP-0045 §5.2), so that an app offers only that. The server still decides.
+
+/** @import { GroupRights, Role } from '../../api.js' */
+/** @typedef {import('./members.js').Person} Person */
+
+/** @param {Role} role */
+const isAdmin = (role) => role === 'owner' || role === 'admin';
+
+/** @param {Person[]} members @param {string} account */
+const roleIn = (members, account) => members.find(({ address }) => address === account)?.role ?? 'none';
+
+/** @param {import('./group.js').Group} group @param {Person[]} members @param {string} account @returns {GroupRights} */
+export function rightsIn(group, members, account) {
+    const role = roleIn(members, account);
+    const isOwner = role === 'owner';
+    const isMuted = members.some(({ address, isMuted }) => address === account && isMuted);
+    const isOpenToInvitations = group.isPublic || Boolean(group.info?.membersMayInvite);
+    return {
+        role,
+        mayInvite: isAdmin(role) || (isOpenToInvitations && group.takesPart && !isMuted),
+        mayEdit: isOwner,
+        mayModerate: isAdmin(role),
+        mayDelete: isOwner,
+        isLastOwner: isOwner && members.filter((member) => member.role === 'owner').length === 1,
+    };
+}
+
+/** What the user may do to a member. @param {Person} member @param {GroupRights} rights @param {string} account */
+export function rightsOver({ address, role }, rights, account) {
+    /** @type {Role[]} */
+    let roles = [];
+    if (address === account) roles = rights.role === 'owner' && !rights.isLastOwner ? ['admin', 'member'] : [];
+    else if (rights.role === 'owner') roles = ['owner', 'admin', 'member', 'none', 'banned'];
+    else if (rights.role === 'admin' && !isAdmin(role)) roles = ['member', 'none', 'banned'];
+    // A domain can be a member too.
+    const isAccount = address?.includes('@');
+    return {
+        assignableRoles: address ? roles.filter((one) => one !== role && (isAccount || !isAdmin(one))) : [],
+        mayBeMuted: isAdmin(rights.role) && !isAdmin(role) && isAccount !== false,
+    };
+}

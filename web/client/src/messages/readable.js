@@ -1,0 +1,26 @@
+// Decides what `markRead` may confirm: never a message that the app could not show.
+
+/** @import { Message } from '../../api.js' */
+
+/**
+ * The last readable message of somebody else, and the user's own ones that follow it directly.
+ * @param {Message} message
+ * @param {readonly Message[] | undefined} timeline An open one that has the message.
+ * @param {number} unread As far as it is known.
+ * @returns {readonly Message[]}
+ */
+export function readUpTo(message, timeline, unread) {
+    // The list's preview of a file lacks a URL that has arrived separately.
+    if (!timeline) return message.event || (message.unsupported === 'encrypted' && !message.isOwn) ? [] : [message];
+
+    const end = timeline.findIndex(({ key }) => key === message.key) + 1;
+    const messages = timeline.slice(0, end).filter(({ event }) => !event);
+    const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
+    const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
+    if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);
+    // Otherwise the position would move backwards.
+    return start >= 0 && unread > skipped ? [messages[start]] : [];
+}
+
+/** @param {Message} message */
+const isReadable = ({ unsupported, file }) => unsupported !== 'encrypted' && (!file || Boolean(file.url));
