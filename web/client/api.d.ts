@@ -22,12 +22,18 @@ export interface Options {
     token?: { device: string; secret: string };
     /** The default is `memoryStore()`. */
     store?: Store;
+    /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
+    encryption?: Encryption | Promise<Encryption>;
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
     /** Changes the URL to which a file is uploaded, or from which `forward` copies it, for example to that of a proxy. */
     rewriteUploadUrl?(url: string): string;
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
+}
+
+export interface Encryption {
+    readonly protocol: string;
 }
 
 export interface Registration extends Pick<Options, 'url' | 'address' | 'WebSocket'> {
@@ -202,8 +208,8 @@ export interface Conversation {
     forward(message: Message, options?: SendOptions): Promise<string>;
     /** Without `mentions`, those remain whose names are still in the text. */
     edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
-    /** Replaces all of the user's reactions to the message. */
-    setReactions(message: Message, emojis: readonly string[]): Promise<void>;
+    /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
+    setReactions(message: Message, emojis: readonly string[], options?: { mayBeUnencrypted?: boolean }): Promise<void>;
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. */
     retry(message: Message): Promise<void>;
@@ -284,6 +290,13 @@ export interface Message {
     invitesTo?: string;
     /** Content that the library cannot show. */
     unsupported?: 'encrypted' | 'call';
+    /** Only with the option `encryption`, for a message that was sent encrypted. */
+    encryption?: {
+        /** The sender's device. */
+        device?: number;
+        /** With `untrusted`, the text may not be the sender's. With the others, the message is `unsupported`. */
+        problem?: 'untrusted' | 'not-for-this-device' | 'failed';
+    };
     /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
     state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';
     /** In a group, the others whose apps have reported reading it, without its sender. It is missing if there are none. */
@@ -446,4 +459,6 @@ export interface Store {
      * reports the keys that the others change.
      */
     share?(account: string, onChange: (key: string) => void): Promise<{ tab: number; close(): void }>;
+    /** Runs `work` while no other client of the store holds this lock. Encryption needs it in a store that has `share`. */
+    lock?<T>(name: string, work: () => Promise<T>): Promise<T>;
 }

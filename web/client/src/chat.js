@@ -54,6 +54,10 @@ export function createChat(options) {
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const { summaries, isCurrent } = new List(parts);
     const push = pushActions(session);
+    session.prepare = async () => {
+        const extension = /** @type {import('./cipher.js').Extension | undefined} */ (await options.encryption);
+        session.cipher = await extension?.attach(parts);
+    };
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();
 
@@ -104,12 +108,15 @@ async function logOut(session, push) {
         );
     session.isLoggingOut = true;
     await session.opened;
+    await succeeds(session.prepared);
     const isReachable = ['connecting', 'online'].includes(session.status.get().state);
     const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));
+    const isWithdrawn = !session.cipher || (isReachable && (await succeeds(session.cipher.withdraw())));
     // An app may leave the page as soon as the state changes, so that comes last.
     await session.disconnect();
     const isRevoked = await succeeds(session.revokeTokens());
+    await session.cipher?.clear();
     await session.storage.clear();
     await session.stop({ state: 'logged-out' });
-    return isSilenced && isRevoked;
+    return isSilenced && isRevoked && isWithdrawn;
 }

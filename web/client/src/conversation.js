@@ -103,12 +103,13 @@ export class Conversation {
         await this.#queue({ changes: key, replaces: ids.id, ...content, mentions });
     }
 
-    /** @param {api.Message} message @param {readonly string[]} emojis */
-    async setReactions(message, emojis) {
+    /** @param {api.Message} message @param {readonly string[]} emojis @param {{mayBeUnencrypted?: boolean}} options */
+    async setReactions(message, emojis, { mayBeUnencrypted } = {}) {
         if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== 'string')) {
             throw invalid('The reactions must be an array of strings.');
         }
-        await this.#queue({ changes: message.key, reactions: { id: this.#reference(message), emojis: [...new Set(emojis)] } });
+        const reactions = { id: this.#reference(message), emojis: [...new Set(emojis)] };
+        await this.#queue({ changes: message.key, reactions, mayBeUnencrypted });
     }
 
     /** @param {api.Message} message */
@@ -184,7 +185,9 @@ export class Conversation {
 
     /** Returns the first message's key. @param {Payload[]} payloads @param {api.SendOptions} options @param {Blob} [blob] */
     async #submit(payloads, { waitUntilStored, mayBeOvertaken, separateCaption }, blob) {
-        const { outbox } = this.#parts;
+        const { outbox, session } = this.#parts;
+        // Apps show an encrypted file only if its URL is the whole body.
+        separateCaption ||= session.cipher?.isEncrypted(this.address);
         const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
             const message = { ...rest, mayBeOvertaken: mayBeOvertaken || undefined };
             const isSplit = separateCaption && text && rest.file;

@@ -37,6 +37,10 @@ export class Session {
     stanzas = new Signal();
     /** The `<show/>` of the user's presence. @type {string | undefined} */
     show;
+    /** @type {import('./cipher.js').Cipher | undefined} */
+    cipher;
+    /** This runs once the store is open, before the first connection. */
+    prepare = async () => {};
     isStopped = false;
     isLoggingOut = false;
 
@@ -56,7 +60,8 @@ export class Session {
         this.clock = new Clock(this.storage);
         this.#login = new Login(options, this.storage);
         this.opened = this.storage.open(options.token);
-        this.opened.then(() => this.#run()).catch((error) => this.stop({ state: 'closed', error: reasonOf(error) }));
+        this.prepared = this.opened.then(() => this.prepare());
+        this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: 'closed', error: reasonOf(error) }));
         // Another tab has logged out.
         this.storage.device.subscribe((device) => device || this.isStopped || this.stop({ state: 'logged-out' }));
     }
@@ -94,7 +99,7 @@ export class Session {
     }
 
     sendPresence(connection = this.connection) {
-        connection?.send(xml('presence', {}, capabilities(), this.show && xml('show', {}, this.show)));
+        connection?.send(xml('presence', {}, capabilities(this.cipher?.features), this.show && xml('show', {}, this.show)));
     }
 
     reconnect() {
@@ -191,7 +196,7 @@ export class Session {
         const held = [];
         connection.received.on((element) => {
             const isRequest = element.is('iq') && ['get', 'set'].includes(element.attrs.type ?? '');
-            if (isRequest) connection.send(answerTo(element, this.account));
+            if (isRequest) connection.send(answerTo(element, this.account, this.cipher?.features));
             else if (!element.is('message') && !element.is('presence')) return;
             if (this.connection === connection) this.stanzas.emit(element);
             else held.push(element);

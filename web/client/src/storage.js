@@ -85,6 +85,7 @@ export class AccountStorage {
     tab = 1;
     #store;
     #account;
+    /** @type {Stored<any>[]} */
     #values;
     /** @type {{close(): void} | undefined} */
     #share;
@@ -131,6 +132,19 @@ export class AccountStorage {
                 },
         );
         await this.load();
+    }
+
+    /**
+     * Adds a value that follows the other tabs' changes, and is cleared at a logout.
+     * @template T
+     * @param {string} name
+     * @param {T} empty
+     */
+    async add(name, empty) {
+        const value = new Stored(this.#store, `${this.#account}/${name}`, empty);
+        this.#values.push(value);
+        await value.load();
+        return value;
     }
 
     /** This also waits for the updates in progress. */

@@ -51,6 +51,11 @@ export class Groups {
         });
     }
 
+    /** For those who read an archive. */
+    get cipher() {
+        return this.#session.cipher;
+    }
+
     all() {
         return [...this.#groups.values()];
     }

@@ -217,7 +217,7 @@ export class Entries {
             return this.changed.emit([]);
         }
 
-        const entries = readEntries(page.results, this.#groups);
+        const entries = await readEntries(page.results, this.#groups);
         const missing = addresses.filter((address) => !entries.has(address));
         // A page ends early if its messages are large.
         const isCut = entries.size > 0 && (entries.size < page.count || addresses.length > PAGE_ENTRIES);

@@ -1,6 +1,7 @@
 // The server's conversation list (XEP-0430), and Eider's flags in it.
 
 import { xml } from '../../vendor/xmpp.js';
+import { decryptRows } from '../cipher.js';
 import { ignoreRefusal } from '../errors.js';
 import { collect, readRow } from '../messages/archive.js';
 import * as ns from '../protocol/ns.js';
@@ -73,7 +74,7 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
 }
 
 /** @param {Element[]} results @param {import('../groups/groups.js').Groups} groups */
-export function readEntries(results, groups) {
+export async function readEntries(results, groups) {
     /** @type {Map<string, Entry>} */
     const entries = new Map();
     for (const result of results) {
@@ -84,6 +85,7 @@ export function readEntries(results, groups) {
         const isGroup = message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
+        const [{ record: latest }] = await decryptRows(groups.cipher, [readRow(result, groups)]);
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),
@@ -94,7 +96,7 @@ export function readEntries(results, groups) {
             left: isTrue(state?.attrs.left),
             mutedUntil: Date.parse(state?.attrs['muted-until'] ?? '') || undefined,
             unread: Number(entry?.attrs.unread) || 0,
-            latest: readRow(result, groups).record,
+            latest,
         };
         // It is then the same as one from the store.
         entries.set(address, JSON.parse(JSON.stringify(fields)));
@@ -109,7 +111,7 @@ export async function readInbox(connection, groups, firstPage = inboxPage(connec
     let isComplete = true;
     for (let pages = 1, request = firstPage; ; pages++) {
         const { results, hasVersions, total, ...page } = await request;
-        const found = readEntries(results, groups);
+        const found = await readEntries(results, groups);
         for (const [address, entry] of found) entries.set(address, entry);
         isComplete &&= page.isComplete;
         const after = [...found.keys()].at(-1);

@@ -1,6 +1,7 @@
 // Queries the archives of the account and of groups (XEP-0313).
 
 import { xml } from '../../vendor/xmpp.js';
+import { decryptRows } from '../cipher.js';
 import { ChatError, expectReturn, ignoreRefusal } from '../errors.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
@@ -13,7 +14,8 @@ import { readRecord } from './record.js';
 
 /**
  * @typedef {{id: string, record?: MessageRecord}} Row A row without a record is still a position in the archive.
- * @typedef {{before?: string, after?: string, max?: number, words?: string, changesOf?: string[]}} Query
+ * @typedef {Row & {stanza?: Element}} RawRow It is not decrypted yet.
+ * @typedef {{before?: string, after?: string, since?: number, max?: number, words?: string, changesOf?: string[]}} Query
  *     An empty `before` selects the last page.
  */
 
@@ -39,13 +41,13 @@ export async function collect(connection, type, to, payload) {
     return { results, fin };
 }
 
-/** @param {Element} stanza @param {Reader} reader @returns {Row} */
+/** @param {Element} stanza @param {Reader} reader @returns {RawRow} */
 export function readRow(stanza, reader) {
     const result = stanza.getChild('result', ns.MAM);
     const forwarded = result?.getChild('forwarded');
     const message = forwarded?.getChild('message');
     const id = result?.attrs.id ?? '';
-    return { id, record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }) };
+    return { id, stanza: message, record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }) };
 }
 
 /** The time is for a search, whose results lack the marked row. @param {Row} row @param {Element['attrs']} [marks] */
@@ -70,12 +72,19 @@ export class Archive {
     }
 
     /** @param {Query} query */
-    async page({ before, after, max = PAGE_ROWS, words, changesOf }) {
+    async page(query) {
+        const { rows, isComplete } = await this.rawPage(query);
+        return { rows: await decryptRows(this.#groups.cipher, rows), isComplete };
+    }
+
+    /** @param {Query} query */
+    async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
         const group = this.#group;
         if (before === undefined) after ??= group?.marks?.deleted;
         const filter = form({
             'FORM_TYPE': ns.MAM,
             'with': group ? undefined : this.#address,
+            'start': since === undefined ? undefined : new Date(since).toISOString(),
             '{urn:xmpp:fulltext:0}fulltext': words,
             '{urn:eider:mam:0}changes-of': changesOf,
         });
@@ -98,10 +107,10 @@ export class Archive {
             : this.#groups;
         const rows = results
             .map((result) => readRow(result, reader))
-            .map(({ id, record }) => {
+            .map(({ id, record, stanza }) => {
                 // A remote group must not put messages into other conversations.
                 const belongs = record?.isGroup === Boolean(group) && (!this.#address || record.conversation === this.#address);
-                return { id, record: belongs ? record : undefined };
+                return { id, stanza, record: belongs ? record : undefined };
             });
 
         const deleted = before === undefined ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;

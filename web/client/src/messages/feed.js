@@ -20,6 +20,7 @@ import { readRecord, unwrap } from './record.js';
 const UNARCHIVED_MAX = 5000;
 const REFUSALS_MAX = 100;
 const STEPS_MAX = 100;
+const DECRYPTING_MAX = 5000;
 
 /** @param {MessageRecord} record @returns {record is MessageRecord & {target: string}} */
 const isEdit = (record) => record.kind === 'message' && Boolean(record.target);
@@ -37,6 +38,9 @@ export class Feed {
     #steps = [];
     /** By conversation, the gap after its last archived record on this connection. @type {Map<string, Gap>} */
     #gaps = new Map();
+    /** By conversation, the last arrival that waits for decryption. @type {Map<string, Promise<void>>} */
+    #decrypting = new Map();
+    #decryptingCount = 0;
     #session;
     #groups;
 
@@ -53,7 +57,7 @@ export class Feed {
             if (!stanza || !record) return;
             if (isEdit(record) && !record.ids.stanza && stanza.getChild('no-store', ns.HINTS)) record.isStep = true;
             const isDelayed = [outer, stanza].some((one) => one.getChild('delay', ns.DELAY));
-            this.add({ record, stanza, isDelayed, isCarbon: stanza !== outer && !record.isGroup });
+            this.#addInOrder({ record, stanza, isDelayed, isCarbon: stanza !== outer && !record.isGroup });
         });
         // Whatever is missed while offline comes after all that has arrived.
         session.status.subscribe(({ state }) => {
@@ -83,6 +87,11 @@ export class Feed {
         this.arrived.emit({ ...arrival, isArchived });
     }
 
+    /** Resolves when all that has arrived in a conversation is distributed. @param {string} address */
+    decrypted(address) {
+        return this.#decrypting.get(address);
+    }
+
     /** @param {string} address */
     isRemote(address) {
         return domainOf(address) !== domainOf(this.#session.account);
@@ -108,6 +117,23 @@ export class Feed {
     forget(matches) {
         this.#unarchived = this.#unarchived.filter((record) => !matches(record));
         if (this.#session.storage.refusals.get().some(matches)) this.#changeRefusals((all) => all.filter((one) => !matches(one)));
+    }
+
+    /** A record that stays encrypted is later replaced by the archive's copy. @param {Arrival & {stanza: Element}} arrival */
+    #addInOrder(arrival) {
+        if (this.#decryptingCount >= DECRYPTING_MAX) return this.add(arrival);
+        const { conversation } = arrival.record;
+        const earlier = this.#decrypting.get(conversation);
+        const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, true);
+        if (!earlier && !decrypted) return this.add(arrival);
+
+        this.#decryptingCount++;
+        const added = Promise.all([decrypted?.catch(logUnexpected), earlier]).then(([record]) => {
+            this.#decryptingCount--;
+            if (this.#decrypting.get(conversation) === added) this.#decrypting.delete(conversation);
+            this.add({ ...arrival, record: record ?? arrival.record });
+        });
+        this.#decrypting.set(conversation, added);
     }
 
     /** @param {MessageRecord} record */

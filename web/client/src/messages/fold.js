@@ -336,7 +336,7 @@ function toMessage(item, index) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
     const content = visibleContent(item);
-    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, isForwarded, isUnstyled } = content ?? {};
+    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, encryption } = content ?? {};
     const moreFiles = content?.moreFiles?.filter(({ url }) => url);
     const captioned = index.sentBy(record.author, content?.captionOf);
     const isOwn = record.author === OWN;
@@ -351,13 +351,14 @@ function toMessage(item, index) {
         file,
         moreFiles: moreFiles?.length ? moreFiles : undefined,
         captionOf: captioned && visibleContent(captioned)?.file ? keyOf(captioned.record) : undefined,
-        isForwarded,
-        isUnstyled,
+        isForwarded: content?.isForwarded,
+        isUnstyled: content?.isUnstyled,
         event: record.kind === 'event' ? record.event : undefined,
         elements,
         mentions,
         invitesTo,
         unsupported,
+        ...(encryption && { encryption }),
         retracted,
         error,
         ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,

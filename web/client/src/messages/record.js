@@ -17,7 +17,7 @@ import { readMentions } from './mentions.js';
  * @property {string} [captionOf] The origin-id of a message with a file.
  * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
  *
- * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'unsupported' | 'isForwarded' | 'isUnstyled'>
+ * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'unsupported' | 'encryption' | 'isForwarded' | 'isUnstyled'>
  *     & import('./files.js').Files & Links} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
@@ -209,7 +209,7 @@ function readContent(stanza) {
  * @param {Element} stanza
  * @param {string} body
  */
-function splitReply(stanza, body) {
+export function splitReply(stanza, body) {
     const id = stanza.getChild('reply', ns.REPLY)?.attrs.id;
     if (!id) return { text: body };
     const range = stanza

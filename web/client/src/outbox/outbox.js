@@ -2,7 +2,7 @@
 
 import { ChatError, invalid } from '../errors.js';
 import { Signal } from '../live.js';
-import { infoOf } from '../messages/files.js';
+import { infoOf, isWebUrl } from '../messages/files.js';
 import { keyOf } from '../messages/fold.js';
 import { OWN, readPayload } from '../messages/record.js';
 import { randomId } from '../platform.js';
@@ -27,6 +27,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {{id: string, emojis: string[]}} [reactions]
  * @property {boolean} [mayBeOvertaken] Whether its upload runs beside the queue.
  * @property {boolean} [isForwarded] Its `uri` is then the original's URL.
+ * @property {boolean} [mayBeUnencrypted] The user's consent, for reactions in an encrypted conversation.
  * @property {string} [changes] The key of the message that this edits, retracts or reacts to.
  *
  * @typedef {object} Attempt It is stored before the stanza is written to the socket.
@@ -42,6 +43,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {number} tab The tab that has queued it, or made the last attempt.
  * @property {string} [captionOf] The id of the entry with the file that this text belongs to.
  * @property {number} [uploadingAt] It shows the other tabs that the upload is still running.
+ * @property {boolean} [isEncrypted] Whether its conversation was, when it was queued or its file was uploaded.
  * @property {Attempt} [attempt]
  * @property {{state: 'failed' | 'unconfirmed', error: Reason}} [failure]
  *
@@ -99,9 +101,11 @@ export class Outbox {
      */
     async add(to, payloads, blob) {
         const { session, groups } = this.#parts;
-        await session.opened;
+        await session.prepared;
         session.assertRunning();
-        const progress = { to, isGroup: Boolean(groups.find(to)), time: session.clock.now(), tab: this.#storage.tab };
+        const isEncrypted = session.cipher?.isEncrypted(to) || undefined;
+        const isGroup = Boolean(groups.find(to));
+        const progress = { to, isGroup, isEncrypted, time: session.clock.now(), tab: this.#storage.tab };
         /** @type {Entry[]} */
         const added = [];
         for (const { isCaption, ...payload } of payloads) {
@@ -217,10 +221,13 @@ export class Outbox {
         const group = this.#parts.groups.find(to);
         const isGroup = entry.isGroup || Boolean(group);
         // The URL is a placeholder, without which a file would have no content.
-        const payload = readPayload(compose(file && !url ? { ...entry, url: 'https://localhost' } : entry, isGroup));
-        if (file && !url && payload.kind === 'message') {
-            payload.content.file = { ...infoOf(payload.content.file ?? file), progress: this.uploads.get(id) ?? 0 };
+        const lacksWebUrl = file && !isWebUrl(url);
+        const payload = readPayload(compose(lacksWebUrl ? { ...entry, url: 'https://localhost' } : entry, isGroup));
+        if (lacksWebUrl && payload.kind === 'message') {
+            const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
+            payload.content.file = { ...infoOf(payload.content.file ?? file), ...location };
         }
+        if (entry.isEncrypted && payload.kind === 'message') payload.content.encryption = {};
         const author = { author: OWN, sender: this.#parts.session.account, nickname: group?.nickname };
         return { conversation: to, isGroup, ids: { id, origin: id }, time, ...author, ...payload };
     }

@@ -7,13 +7,13 @@
 //   replaces its old one, and another tab's session is evicted.
 
 import { xml } from '../../vendor/xmpp.js';
+import { stanzaFor } from '../cipher.js';
 import { ChatError, errorOf, ignoreRefusal, isPermanent, logUnexpected, reasonOf } from '../errors.js';
 import { Archive } from '../messages/archive.js';
 import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
-import { compose } from './compose.js';
 import { upload } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
@@ -132,6 +132,7 @@ export class Sender {
         const archive = new Archive(connection, groups, entry.to);
         if (entry.attempt && (await this.#wasStored(connection, archive, entry, entry.attempt))) return;
 
+        const stanza = await stanzaFor(session.cipher, connection, entry, Boolean(group));
         const first = entry.attempt ?? { anchor: await this.#findAnchor(archive), time: Date.now() };
         const attempt = { ...first, id: randomId() };
         if (connection.error) throw connection.error;
@@ -141,7 +142,7 @@ export class Sender {
         entry.attempt = attempt;
         this.#forgetErrors(entry);
 
-        const refusal = await this.#transmit(connection, archive, entry, group);
+        const refusal = await this.#transmit(connection, archive, entry, stanza, group);
         if (!refusal) return;
         if (AMBIGUOUS.includes(refusal.code)) connection.drop(refusal);
         // A group in slow mode has stored nothing, so it needs no archive for another attempt.
@@ -199,10 +200,11 @@ export class Sender {
      * @param {Connection} connection
      * @param {Archive} archive
      * @param {Entry} entry
+     * @param {import('../../vendor/xmpp.js').Element} message
      * @param {import('../groups/group.js').Group} [group]
      * @returns {Promise<ChatError | undefined>}
      */
-    async #transmit(connection, archive, entry, group) {
+    async #transmit(connection, archive, entry, message, group) {
         /** @type {{refusal?: ChatError, echo?: import('../messages/record.js').MessageRecord}} */
         const seen = {};
         const subscriptions = [
@@ -216,12 +218,13 @@ export class Sender {
         ];
         try {
             try {
-                connection.send(compose(entry, Boolean(group)));
+                connection.send(message);
                 await connection.acknowledged();
             } catch (error) {
                 if (error !== connection.error) return /** @type {ChatError} */ (error);
                 if (!isPermanent(seen.refusal)) throw error;
             }
+            await this.#parts.feed.decrypted(entry.to);
             // The query also waits for a remote group, whose echo or refusal comes after the acknowledgement.
             const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
             if (seen.refusal && !seen.echo) return seen.refusal;

@@ -1,6 +1,7 @@
 // Uploads the file of an entry (XEP-0363), and stores its URL in the entry.
 
 import { xml } from '../../vendor/xmpp.js';
+import { assertCipher } from '../cipher.js';
 import { ChatError, logUnexpected } from '../errors.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
@@ -27,6 +28,9 @@ const DOWNLOAD_MS = 300_000;
 const DOWNLOAD_BYTES_MAX = 200_000_000;
 const CHUNK_BYTES = 65_536;
 
+/** @param {Transfer['body']} body */
+const sizeOf = (body) => ('size' in body ? body.size : body.length);
+
 /**
  * @param {Session} session
  * @param {Connection} connection
@@ -34,6 +38,7 @@ const CHUNK_BYTES = 65_536;
  * @param {Entry} entry
  */
 export async function upload(session, connection, outbox, entry) {
+    assertCipher(session.cipher, entry);
     let cancelBeat = () => {};
     let beatAt = performance.now();
     // Browsers delay the timers of a hidden tab, but not its progress events.
@@ -46,7 +51,9 @@ export async function upload(session, connection, outbox, entry) {
     }
     beat();
     try {
-        const body = entry.isForwarded ? await download(session, connection, entry) : await bodyOf(session, entry);
+        const body = await (entry.isForwarded
+            ? (session.cipher?.download(entry) ?? download(session, connection, entry))
+            : bodyOf(session, entry));
         const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
         await outbox.change(entry, uploaded);
     } finally {
@@ -59,17 +66,19 @@ export async function upload(session, connection, outbox, entry) {
  * @param {Connection} connection
  * @param {Outbox} outbox
  * @param {Entry} entry
- * @param {Transfer['body']} body
+ * @param {Transfer['body']} plain
  * @param {() => void} onProgress
  */
-async function transfer(session, connection, outbox, entry, body, onProgress) {
-    const size = 'size' in body ? body.size : body.length;
-    if (size === 0) throw new ChatError('upload-failed', 'The file is empty.');
+async function transfer(session, connection, outbox, entry, plain, onProgress) {
+    if (sizeOf(plain) === 0) throw new ChatError('upload-failed', 'The file is empty.');
     if (!session.services?.uploads) throw new ChatError('unsupported', 'The server does not accept files.');
-    const type = entry.file?.type || 'application/octet-stream';
+    const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
+    const body = encrypted?.body ?? plain;
+    const size = sizeOf(body);
+    const type = (!encrypted && entry.file?.type) || 'application/octet-stream';
     const request = xml('request', {
         'xmlns': ns.UPLOAD,
-        'filename': entry.file?.name,
+        'filename': (encrypted ?? entry.file)?.name,
         'size': size,
         'content-type': type,
     });
@@ -105,7 +114,9 @@ async function transfer(session, connection, outbox, entry, body, onProgress) {
     for (const unsubscribe of subscriptions) unsubscribe();
     outbox.uploads.delete(entry.id);
 
-    const uploaded = { url: slot?.getChild('get')?.attrs.url, file: entry.file && { ...entry.file, size } };
+    const link = slot?.getChild('get')?.attrs.url;
+    const location = encrypted && link ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
+    const uploaded = { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
     if (status >= 200 && status < 300) return uploaded;
     throw (
         connection.error ??

@@ -8,6 +8,7 @@ import { fieldOf, isTrue } from './xml.js';
 /** @import { Element } from '../../vendor/xmpp.js' */
 /** @import { Connection } from './connection.js' */
 /** @typedef {{rooms?: string, uploads?: string, pubsub?: string, fileBytesMax?: number}} Services */
+/** @typedef {{names: string[], hash: string}} Features */
 
 const FEATURES = [
     ns.CAPS,
@@ -29,10 +30,13 @@ const FEATURES = [
 /** The hash of the identity and `FEATURES` (XEP-0115 §5.1). Phones have no SHA-1, so a test computes it. */
 const FEATURES_HASH = '6St0Tc0r8hZ28cB1e4Z5yc7L2TA=';
 
-export const capabilities = () => xml('c', { xmlns: ns.CAPS, hash: 'sha-1', node: 'urn:eider:client', ver: FEATURES_HASH });
+export const OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
+
+export const capabilities = ({ hash } = OWN_FEATURES) =>
+    xml('c', { xmlns: ns.CAPS, hash: 'sha-1', node: 'urn:eider:client', ver: hash });
 
 /** @param {Element} request @param {string} account */
-export function answerTo(request, account) {
+export function answerTo(request, account, features = OWN_FEATURES) {
     const { id, from } = request.attrs;
     const query = request.getChild('query', ns.DISCO_INFO);
     const namespace = request.getChildElements()[0]?.getNS();
@@ -47,7 +51,7 @@ export function answerTo(request, account) {
             'query',
             { xmlns: ns.DISCO_INFO, node: query.attrs.node },
             xml('identity', { category: 'client', type: 'web' }),
-            FEATURES.map((feature) => xml('feature', { var: feature })),
+            features.names.map((feature) => xml('feature', { var: feature })),
         );
     return xml('iq', { type: 'result', id, to: from }, info);
 }

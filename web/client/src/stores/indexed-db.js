@@ -23,6 +23,7 @@ export function indexedDbStore(name = 'eider-client') {
             changes.postMessage(key);
             changes.close();
         },
+        lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
         async share(account, onChange) {
             if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
                 throw new ChatError('unsupported', 'indexedDbStore needs a browser, and a page from HTTPS or localhost.');

@@ -1,0 +1,52 @@
+// What the library asks of end-to-end encryption. That is a separate entry point, which no other module imports.
+
+import { ChatError } from './errors.js';
+import { compose } from './outbox/compose.js';
+
+/** @import { Element } from '../vendor/xmpp.js' */
+/** @import { MessageRecord } from './messages/record.js' */
+/** @import { Entry } from './outbox/outbox.js' */
+/** @import { Connection } from './protocol/connection.js' */
+
+/**
+ * @typedef {{body: Uint8Array<ArrayBuffer>, name: string, link(url: string): string}} EncryptedFile
+ *
+ * @typedef {object} Cipher The `encrypt` functions return nothing if the conversation is not encrypted.
+ * @property {import('./protocol/discovery.js').Features} features They replace the library's own.
+ * @property {(address: string) => boolean} isEncrypted As far as is known without a request.
+ * @property {(record: MessageRecord, stanza: Element, isLive?: boolean) => Promise<MessageRecord> | undefined} decrypt
+ * @property {(connection: Connection, entry: Entry, isGroup: boolean) => Promise<Element | undefined>} encrypt
+ * @property {(connection: Connection, entry: Entry, file: Uint8Array<ArrayBuffer> | Blob)
+ *     => Promise<EncryptedFile | undefined>} encryptFile
+ * @property {(entry: Entry) => Promise<Uint8Array<ArrayBuffer>> | undefined} download Decrypts a file that is forwarded.
+ * @property {() => Promise<void>} withdraw Removes the device's keys from the server.
+ * @property {() => Promise<void>} clear Removes them from the store.
+ *
+ * @typedef {{attach(parts: import('./chat.js').Parts): Promise<Cipher>}} Extension The option `encryption`.
+ */
+
+/**
+ * @param {Cipher | undefined} cipher
+ * @param {import('./messages/archive.js').RawRow[]} rows
+ * @returns {Promise<import('./messages/archive.js').Row[]>}
+ */
+export function decryptRows(cipher, rows) {
+    return Promise.all(
+        rows.map(async ({ id, record, stanza }) => {
+            const decrypted = record && stanza && cipher?.decrypt(record, stanza);
+            return { id, record: decrypted ? await decrypted : record };
+        }),
+    );
+}
+
+/** A tab without encryption can take over the entry of another. @param {Cipher | undefined} cipher @param {Entry} entry */
+export function assertCipher(cipher, entry) {
+    const needsCipher = entry.isEncrypted || /^aesgcm:/i.test(entry.url ?? entry.uri ?? '');
+    if (needsCipher && !cipher) throw new ChatError('cannot-encrypt', 'This client was started without encryption.');
+}
+
+/** @param {Cipher | undefined} cipher @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
+export async function stanzaFor(cipher, connection, entry, isGroup) {
+    assertCipher(cipher, entry);
+    return (await cipher?.encrypt(connection, entry, isGroup)) ?? compose(entry, isGroup);
+}
