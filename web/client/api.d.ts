@@ -128,6 +128,8 @@ export interface ConversationSummary extends Flags {
     isPublic: boolean;
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
+    /** Whether she has left it, but is still a member, so that `groups.join` will work. */
+    mayRejoin: boolean;
     /** At most 100. */
     unread: number;
     /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */

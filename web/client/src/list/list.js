@@ -1,6 +1,6 @@
 // The live conversation list: the server's entries, with the messages that have arrived since, the outbox, and what it lacks.
 
-import { reuse, Value } from '../live.js';
+import { isEqual, Value } from '../live.js';
 import { fold } from '../messages/fold.js';
 import { OWN } from '../messages/record.js';
 import * as ns from '../protocol/ns.js';
@@ -28,6 +28,10 @@ export class List {
     #unnamed = new Set();
     /** Until then, the store supplies the groups that the server's list lacks. */
     #hasSettled = false;
+    /** By address. A change computes only its own again. @type {Map<string, ConversationSummary>} */
+    #shown = new Map();
+    /** The few that are more than their entry says. Any change computes them again. @type {Set<string>} */
+    #provisional = new Set();
 
     /** @param {import('../chat.js').Parts} parts */
     constructor(parts) {
@@ -44,13 +48,16 @@ export class List {
         feed.arrived.on(({ record }) => {
             if (record.kind !== 'message' || record.target) return;
             delete this.#flags.get(record.conversation)?.archived;
-            this.#publish();
+            this.#publish([record.conversation]);
         });
         entries.changed.on((addresses) => {
             for (const address of addresses) this.#unnamed.add(address);
+            this.#publish(addresses.length > 0 && this.summaries.get() ? addresses : undefined);
+        });
+        entries.compared.on(() => {
+            this.#selectNames();
             this.#publish();
         });
-        entries.compared.on(() => this.#selectNames());
         const loading = new Job(session, async () => this.#loadGroups());
         const naming = new Job(session, () => this.#loadNames());
         entries.settled.on(() => {
@@ -61,8 +68,9 @@ export class List {
         });
         session.status.subscribe(({ state }) => state === 'online' || this.isCurrent.set(false));
         groups.changed.on(() => entries.isCurrent && loading.schedule());
-        for (const { on } of [markers.moved, markers.marked, groups.changed, unlisted.changed]) on(() => this.#publish());
-        for (const { subscribe } of [contacts.list, outbox.entries]) subscribe(() => this.#publish());
+        for (const { on } of [markers.moved, markers.marked, groups.changed]) on((address) => this.#publish([address]));
+        for (const on of [unlisted.changed.on, outbox.entries.subscribe]) on(() => this.#publish([]));
+        contacts.renamed.on((addresses) => this.#publish(addresses));
     }
 
     #loadGroups() {
@@ -71,7 +79,7 @@ export class List {
             if (!entries.get(group.address)?.isGroup && group.wantsJoin) unlisted.load(group.address);
             else if (group.hasArchive) unlisted.forget(group.address);
         }
-        this.#publish();
+        this.#publish([]);
     }
 
     #selectNames() {
@@ -93,7 +101,7 @@ export class List {
             const profileName = names.of(address) ?? '';
             if (profileName !== entries.get(address)?.profileName) entries.annotate(address, { profileName });
         }
-        this.#publish();
+        this.#publish(addresses);
     }
 
     /** @param {import('../../vendor/xmpp.js').Element} change */
@@ -110,30 +118,39 @@ export class List {
         entries.refresh(jid, 0);
     }
 
-    #publish() {
+    /** @param {string[]} [changed] The default is all. */
+    #publish(changed) {
         const { groups, outbox, entries, unlisted } = this.#parts;
         if (!entries.all) return;
         const unsent = new Set(outbox.entries.get().map((entry) => entry.to));
-        const addresses = new Set([
-            ...entries.addresses().filter((address) => this.#entry(address) || entries.arrived(address).length > 0),
-            ...unlisted.addresses(),
-            ...groups.all().flatMap((group) => (group.bookmark && group.wantsJoin ? group.address : [])),
-            ...unsent,
-        ]);
+        const recent = new Set(unlisted.addresses());
         const saved = this.#hasSettled ? [] : entries.saved.others.filter(({ address }) => !entries.get(address)?.isGroup);
-        for (const { address } of saved) addresses.delete(address);
+        const affected = changed ?? [
+            ...this.#shown.keys(),
+            ...entries.addresses(),
+            ...[...groups.all(), ...saved].map(({ address }) => address),
+        ];
 
-        const all = [...addresses].map((address) => this.#summarise(address, unsent.has(address))).concat(saved);
-        all.sort(
-            (one, other) =>
-                Number(other.pinned) - Number(one.pinned) ||
-                timeOf(other) - timeOf(one) ||
-                (one.address < other.address ? -1 : 1),
-        );
-        const summaries = reuse(this.summaries.get() ?? [], all, (summary) => summary.address);
-        const isOther = (/** @type {ConversationSummary} */ one) => one.isGroup && !this.#entry(one.address);
-        if (this.#hasSettled) entries.saved.setOthers(summaries.filter(isOther));
-        this.summaries.set(summaries);
+        let isChanged = !this.summaries.get();
+        for (const address of new Set([...affected, ...this.#provisional, ...unsent, ...recent])) {
+            const group = groups.find(address);
+            const isProvisional = unsent.has(address) || recent.has(address) || entries.arrived(address).length > 0;
+            const isListed = isProvisional || this.#entry(address) || (group?.bookmark && group.wantsJoin);
+            const summary =
+                saved.find((one) => one.address === address) ??
+                (isListed ? this.#summarise(address, unsent.has(address)) : undefined);
+            if (isProvisional || (summary && !this.#entry(address))) this.#provisional.add(address);
+            else this.#provisional.delete(address);
+
+            if (isEqual(summary, this.#shown.get(address))) continue;
+            isChanged = true;
+            if (summary) this.#shown.set(address, summary);
+            else this.#shown.delete(address);
+        }
+        if (isChanged) this.summaries.set([...this.#shown.values()].sort(byRank));
+
+        const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
+        if (this.#hasSettled) entries.saved.setOthers(others.filter((one) => one.isGroup && !this.#entry(one.address)));
     }
 
     /** @param {string} address */
@@ -209,6 +226,7 @@ export class List {
             isGroup: Boolean(group),
             isPublic: Boolean(group?.isPublic),
             left: flags.left || group?.membership === 'removed',
+            mayRejoin: Boolean(entry?.left),
             unread: flags.markedUnread ? unread || 1 : unread,
             latest: unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest })) ? unsent : preview,
         };
@@ -217,6 +235,10 @@ export class List {
 
 /** @param {{latest?: {time: number}}} summary */
 const timeOf = ({ latest }) => latest?.time ?? 0;
+
+/** @param {ConversationSummary} one @param {ConversationSummary} other */
+const byRank = (one, other) =>
+    Number(other.pinned) - Number(one.pinned) || timeOf(other) - timeOf(one) || (one.address < other.address ? -1 : 1);
 
 /**
  * The server's list lacks the addresses behind nicknames. They are left out, so that all devices show the same.

@@ -36,7 +36,7 @@ const markerMessage = (to, marker, type = 'chat') =>
 export class Markers {
     /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
     moved = new Signal();
-    /** This device has marked a conversation, which the server does not know yet. @type {Signal<void>} */
+    /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
     marked = new Signal();
     /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
     #positions = new Map();
@@ -115,7 +115,7 @@ export class Markers {
         const isSamePlace = !first.isOwn && this.isAt(first);
         if (isSamePlace && !endsUnreadMark) {
             if (last?.keys[0] === first.key) last.keys = keys;
-            return this.marked.emit();
+            return this.marked.emit(conversation);
         }
 
         const stored = first.isOwn ? messages.filter(({ ids }) => ids.stanza).at(-1) : first;
@@ -147,7 +147,7 @@ export class Markers {
         this.#marks.set(mark.conversation, mark);
         this.#unsent.add(mark);
         this.#flush.schedule();
-        this.marked.emit();
+        this.marked.emit(mark.conversation);
     }
 
     /** @param {(marks: Mark[]) => Mark[]} change */
@@ -172,6 +172,7 @@ export class Markers {
             this.#unsent.delete(mark);
             this.#store((marks) => marks.filter((other) => other.conversation !== conversation || other.keys[0] !== keys[0]));
             this.#move(conversation, stanza ?? id);
+            this.marked.emit(conversation);
         }
     }
 

@@ -2,7 +2,7 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { ignoreRefusal } from '../errors.js';
-import { reuse, Value } from '../live.js';
+import { reuse, Signal, Value } from '../live.js';
 import { bare } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -19,6 +19,8 @@ export class Contacts {
     list = new Value(/** @type {Contact[]} */ ([]));
     requests = new Value(/** @type {string[]} */ ([]));
     blocked = new Value(/** @type {string[]} */ ([]));
+    /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
+    renamed = new Signal();
     /** Roster items by address. @type {Map<string, Element>} */
     items = new Map();
     /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -33,11 +35,13 @@ export class Contacts {
                     session.cache.get(connection, query).catch(ignoreRefusal),
                 ),
             );
+            const before = [...this.items.keys()];
             this.items.clear();
             this.#presence.clear();
             this.requests.set([]);
             this.blocked.set(addressesIn(blocked));
             this.#applyRoster(roster);
+            this.renamed.emit(before.filter((address) => !this.has(address)));
         });
         session.stanzas.on((stanza) => {
             if (stanza.is('presence') && !stanza.getChild('x', ns.MUC_USER)) this.#receivePresence(stanza);
@@ -79,6 +83,7 @@ export class Contacts {
             if (this.seesPresence(jid)) this.removeRequest(jid);
         }
         this.#publish();
+        this.renamed.emit(addressesIn(roster));
     }
 
     /** @param {Element} stanza */
