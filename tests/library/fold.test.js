@@ -420,9 +420,9 @@ test("a quotation ends with its original, even if that is not loaded", () => {
 });
 
 test("only the group itself says who has joined", () => {
-  const joined = "<membership xmlns='urn:eider:membership:0' change='joined' jid='bert@example.org' nick='Bert'/>";
+  const joined = "<membership xmlns='urn:eider:membership:0' change='joined' jid='bert@example.org'/>";
   assert.deepEqual(
     folded(occupant("", "", 1, joined), occupant("Eve", "e", 2, joined), bert(3, joined)).map(({ event }) => event),
-    [{ type: "joined", address: "bert@example.org", nickname: "Bert" }],
+    [{ type: "joined", address: "bert@example.org" }],
   );
 });

@@ -212,6 +212,7 @@ export interface Conversation {
     edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
     setReactions(message: Message, emojis: readonly string[], options?: { mayBeUnencrypted?: boolean }): Promise<void>;
+    /** The server then also deletes the message's file, unless another of the user's messages has it. */
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. */
     retry(message: Message): Promise<void>;
@@ -277,8 +278,8 @@ export interface Message {
     isForwarded?: boolean;
     /** Whether the sender has asked not to apply the styling of XEP-0393. */
     isUnstyled?: boolean;
-    /** A change of a private group's members. Such a message has no sender and no content. */
-    event?: { type: 'joined' | 'left' | 'removed'; address?: string; nickname?: string };
+    /** A change of the members of a group that announces them. Such a message has no sender and no content. */
+    event?: { type: 'joined' | 'left' | 'removed'; address?: string };
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
     replyTo?: { id: string; key?: string; text: string; file?: Message['file']; isRetracted?: boolean };
     /** In the order of the text, and without overlaps. */

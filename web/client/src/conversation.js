@@ -114,11 +114,12 @@ export class Conversation {
 
     /** @param {api.Message} message */
     async retract(message) {
-        const { key, ids } = this.#own(message);
+        const { key, ids, file, moreFiles = [] } = this.#own(message);
         const isUnsent = this.#parts.outbox.entries.get().some(({ id }) => id === ids.origin) && !ids.stanza;
         if (isUnsent && message.state !== 'unconfirmed' && (await this.discard(message))) return;
         const reference = this.#reference(message);
-        await this.#queue({ changes: key, retracts: reference === ids.origin ? (ids.id ?? reference) : reference });
+        const retracts = reference === ids.origin ? (ids.id ?? reference) : reference;
+        await this.#queue({ changes: key, retracts, deletes: file && [file, ...moreFiles].flatMap(({ url }) => url ?? []) });
     }
 
     /** @param {api.Message} message */

@@ -16,11 +16,12 @@ import { rightsIn, rightsOver } from './rights.js';
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Group } from './group.js' */
 
-const PRIVATE_GROUP = { persistentroom: '1', membersonly: '1', publicroom: '0', whois: 'anyone' };
+const PRIVATE_GROUP = { persistentroom: '1', membersonly: '1', publicroom: '0', whois: 'anyone', announcemembers: '1' };
 
 /** @param {Record<string, string>} settings */
 function configuration(settings) {
-    const fields = Object.entries(settings).map(([name, value]) => [`muc#roomconfig_${name}`, value]);
+    const fieldFor = (/** @type {string} */ name) => `${name === 'announcemembers' ? 'x-' : ''}muc#roomconfig_${name}`;
+    const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
     return xml('query', { xmlns: ns.MUC_OWNER }, form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }));
 }
 

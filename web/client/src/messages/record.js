@@ -160,10 +160,10 @@ export function readPayload(stanza) {
 
 /** Only the group itself can announce a change of its members. @param {Element} stanza @returns {Message['event']} */
 function readEvent(stanza) {
-    const { change, jid, nick } = stanza.getChild('membership', ns.EIDER_MEMBERSHIP)?.attrs ?? {};
+    const { change, jid } = stanza.getChild('membership', ns.EIDER_MEMBERSHIP)?.attrs ?? {};
     const type = EVENTS.find((one) => one === change);
     const isFromGroup = stanza.attrs.type === 'groupchat' && !resourceOf(stanza.attrs.from ?? '');
-    return type && isFromGroup ? { type, address: jid, nickname: nick } : undefined;
+    return type && isFromGroup ? { type, address: jid } : undefined;
 }
 
 /** @param {Element} stanza @returns {Content | undefined} */

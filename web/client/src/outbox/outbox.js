@@ -24,6 +24,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {Mention[]} [mentions]
  * @property {string} [replaces]
  * @property {string} [retracts]
+ * @property {string[]} [deletes] The URLs of the retracted message's files.
  * @property {{id: string, emojis: string[]}} [reactions]
  * @property {boolean} [mayBeOvertaken] Whether its upload runs beside the queue.
  * @property {boolean} [isForwarded] Its `uri` is then the original's URL.

@@ -14,7 +14,7 @@ import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
 import * as ns from '../protocol/ns.js';
 import { backoff, Job } from '../tasks.js';
-import { upload } from './upload.js';
+import { deleteFiles, upload } from './upload.js';
 
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Attempt, Entry, Outbox } from './outbox.js' */
@@ -183,7 +183,7 @@ export class Sender {
     async #wasStored(connection, archive, entry, { anchor, time }) {
         const { record, hasAnchor, anchorTime, isReadable } = await lookUp(archive, entry);
         if (record) {
-            await this.#finish(entry, record);
+            await this.#finish(connection, entry, record);
             return true;
         }
         const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
@@ -229,20 +229,25 @@ export class Sender {
             const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
             if (seen.refusal && !seen.echo) return seen.refusal;
             if (group && !record && !seen.echo) throw unconfirmed();
-            await this.#finish(entry, record ?? seen.echo ?? this.#outbox.recordOf(entry), Boolean(seen.echo));
+            await this.#finish(connection, entry, record ?? seen.echo ?? this.#outbox.recordOf(entry), Boolean(seen.echo));
         } finally {
             for (const unsubscribe of subscriptions) unsubscribe();
         }
     }
 
-    /** @param {Entry} entry @param {import('../messages/record.js').MessageRecord} record */
-    async #finish(entry, record, isInFeed = false) {
+    /** @param {Connection} connection @param {Entry} entry @param {import('../messages/record.js').MessageRecord} record */
+    async #finish(connection, entry, record, isInFeed = false) {
         const { feed, session } = this.#parts;
         const time = Math.min(record.time, session.clock.now());
         this.#anchor = record.ids.stanza ? { id: record.ids.stanza, time } : undefined;
         // The archive disproves a temporary error, unless that can have come from a remote server.
         if (!feed.isRemote(entry.to)) this.#forgetErrors(entry);
         if (!isInFeed) feed.add({ record });
+        if (entry.deletes) {
+            await deleteFiles(session, connection, entry.deletes);
+            // The next connection finds the retraction in the archive, and asks again.
+            if (connection.error && record.ids.stanza) throw connection.error;
+        }
         await this.#outbox.remove(({ id }) => id === entry.id);
     }
 

@@ -1,4 +1,4 @@
-// Uploads the file of an entry (XEP-0363), and stores its URL in the entry.
+// Uploads the file of an entry (XEP-0363), and stores its URL in the entry. Also deletes the files of a retracted message.
 
 import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
@@ -122,6 +122,20 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
         connection.error ??
         new ChatError('upload-failed', `The upload has failed${status ? ` with status ${status}` : ''}.`, true)
     );
+}
+
+/**
+ * The server refuses if the file is not the user's, or another of her messages has it. Eider 0.4 always refuses.
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {string[]} urls
+ */
+export async function deleteFiles({ services }, connection, urls) {
+    for (const link of services?.uploads ? urls : []) {
+        // The fragment of an encrypted file's URL is its key (XEP-0454).
+        const url = link.replace(/^aesgcm:/i, 'https:').split('#')[0];
+        await connection.request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads).catch(logUnexpected);
+    }
 }
 
 /**
