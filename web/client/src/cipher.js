@@ -9,12 +9,13 @@ import { compose } from './outbox/compose.js';
 /** @import { Connection } from './protocol/connection.js' */
 
 /**
+ * @typedef {'live' | 'archive' | 'list'} Source Where a record comes from. The list must not wait for any group's server.
  * @typedef {{body: Uint8Array<ArrayBuffer>, name: string, link(url: string): string}} EncryptedFile
  *
  * @typedef {object} Cipher The `encrypt` functions return nothing if the conversation is not encrypted.
  * @property {import('./protocol/discovery.js').Features} features They replace the library's own.
  * @property {(address: string) => boolean} isEncrypted As far as is known without a request.
- * @property {(record: MessageRecord, stanza: Element, isLive?: boolean) => Promise<MessageRecord> | undefined} decrypt
+ * @property {(record: MessageRecord, stanza: Element, source: Source) => Promise<MessageRecord> | undefined} decrypt
  * @property {(connection: Connection, entry: Entry, isGroup: boolean) => Promise<Element | undefined>} encrypt
  * @property {(connection: Connection, entry: Entry, file: Uint8Array<ArrayBuffer> | Blob)
  *     => Promise<EncryptedFile | undefined>} encryptFile
@@ -28,12 +29,13 @@ import { compose } from './outbox/compose.js';
 /**
  * @param {Cipher | undefined} cipher
  * @param {import('./messages/archive.js').RawRow[]} rows
+ * @param {Source} source
  * @returns {Promise<import('./messages/archive.js').Row[]>}
  */
-export function decryptRows(cipher, rows) {
+export function decryptRows(cipher, rows, source = 'archive') {
     return Promise.all(
         rows.map(async ({ id, record, stanza }) => {
-            const decrypted = record && stanza && cipher?.decrypt(record, stanza);
+            const decrypted = record && stanza && cipher?.decrypt(record, stanza, source);
             return { id, record: decrypted ? await decrypted : record };
         }),
     );

@@ -85,7 +85,7 @@ export async function readEntries(results, groups) {
         const isGroup = message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
-        const [{ record: latest }] = await decryptRows(groups.cipher, [readRow(result, groups)]);
+        const [{ record: latest }] = await decryptRows(groups.cipher, [readRow(result, groups)], 'list');
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),

@@ -124,7 +124,7 @@ export class Feed {
         if (this.#decryptingCount >= DECRYPTING_MAX) return this.add(arrival);
         const { conversation } = arrival.record;
         const earlier = this.#decrypting.get(conversation);
-        const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, true);
+        const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, 'live');
         if (!earlier && !decrypted) return this.add(arrival);
 
         this.#decryptingCount++;
