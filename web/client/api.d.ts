@@ -129,7 +129,7 @@ export interface ConversationSummary extends Flags {
     /** Whether it is a group that the user has left, or cannot enter any more. */
     left: boolean;
     /** Whether she has left it, but is still a member, so that `groups.join` will work. */
-    mayRejoin: boolean;
+    mayRejoin?: boolean;
     /** At most 100. */
     unread: number;
     /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
@@ -365,6 +365,10 @@ export interface Member {
     isMuted: boolean;
     /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
     isPresent: boolean;
+}
+
+/** What the user may do to a member. */
+export interface MemberRights {
     /** What the user may pass to `setRole` for this member. */
     assignableRoles: readonly Role[];
     /** Whether the user may call `setMuted` for this member. */
@@ -401,7 +405,7 @@ export interface Groups {
     /** Decides, as an owner, whether people can join without an invitation. */
     setPublic(group: string, isPublic: boolean): Promise<void>;
     /** One entry for each person. */
-    members(group: string): Promise<Member[]>;
+    members(group: string): Promise<(Member & MemberRights)[]>;
     rights(group: string): Promise<GroupRights>;
     /** Reports that `members` or `rights` has changed for a group that this client has joined, at most once a second. */
     onMembers(listener: (group: string) => void): () => void;

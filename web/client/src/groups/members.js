@@ -5,7 +5,7 @@ import { ignoreRefusal } from '../errors.js';
 import { bare } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
-/** @typedef {Omit<import('../../api.js').Member, 'assignableRoles' | 'mayBeMuted'>} Person */
+/** @import { Member } from '../../api.js' */
 
 const ROLES = /** @type {const} */ (['owner', 'admin', 'member']);
 
@@ -18,7 +18,7 @@ export async function readMembers(connection, group) {
         ROLES.map((affiliation) => connection.request('get', adminQuery({ affiliation }), group.address).catch(ignoreRefusal)),
     );
 
-    /** @type {Map<string, Person>} */
+    /** @type {Map<string, Member>} */
     const members = new Map();
     for (const [index, role] of ROLES.entries()) {
         for (const { attrs } of lists[index]?.getChildren('item') ?? []) {
@@ -37,7 +37,7 @@ export async function readMembers(connection, group) {
  * The muted people without an affiliation, whom only admins may list.
  * @param {import('../protocol/connection.js').Connection} connection
  * @param {import('./group.js').Group} group
- * @returns {Promise<Person[]>}
+ * @returns {Promise<Member[]>}
  */
 export async function readMutedOthers(connection, group) {
     const list = await connection.request('get', adminQuery({ affiliation: 'none' }), group.address).catch(ignoreRefusal);

@@ -1,15 +1,14 @@
 // What the user may do in a group (XEP-0045 §5.2), so that an app offers only that. The server still decides.
 
-/** @import { GroupRights, Role } from '../../api.js' */
-/** @typedef {import('./members.js').Person} Person */
+/** @import { GroupRights, Member, Role } from '../../api.js' */
 
 /** @param {Role} role */
 const isAdmin = (role) => role === 'owner' || role === 'admin';
 
-/** @param {Person[]} members @param {string} account */
+/** @param {Member[]} members @param {string} account */
 const roleIn = (members, account) => members.find(({ address }) => address === account)?.role ?? 'none';
 
-/** @param {import('./group.js').Group} group @param {Person[]} members @param {string} account @returns {GroupRights} */
+/** @param {import('./group.js').Group} group @param {Member[]} members @param {string} account @returns {GroupRights} */
 export function rightsIn(group, members, account) {
     const role = roleIn(members, account);
     const isOwner = role === 'owner';
@@ -25,7 +24,7 @@ export function rightsIn(group, members, account) {
     };
 }
 
-/** What the user may do to a member. @param {Person} member @param {GroupRights} rights @param {string} account */
+/** What the user may do to a member. @param {Member} member @param {GroupRights} rights @param {string} account */
 export function rightsOver({ address, role }, rights, account) {
     /** @type {Role[]} */
     let roles = [];

@@ -15,7 +15,7 @@ const MEMBERS_CACHE_MS = 15_000;
 
 export class Finder {
     #parts;
-    /** @type {{connection: Connection, time: number, all: Promise<import('../groups/members.js').Person[]>} | undefined} */
+    /** @type {{connection: Connection, time: number, all: Promise<import('../../api.js').Member[]>} | undefined} */
     #members;
 
     /** @param {import('../chat.js').Parts} parts */
