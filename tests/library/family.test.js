@@ -225,6 +225,18 @@ describe("a family", { concurrency: 4 }, () => {
     assert.doesNotMatch(JSON.stringify(await server.command("room", "list")), new RegExp(group));
   });
 
+  test("an owner who leaves a public group that she never chose to join has no unread messages there", async (t) => {
+    const [bert] = await people(t, server, "bert");
+    const [address, group] = [await server.addUser("founder"), "square@conference.localhost"];
+    await server.command("room", "create", group, "--owner", address);
+    await bert.chat.groups.join(group);
+    await bert.say(group, "hello");
+    const anna = await deviceOf(t, { server, address });
+    await equals(() => anna.summary(group).unread, 1);
+    await anna.chat.groups.leave(group);
+    await equals(() => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]), [true, true, 0]);
+  });
+
   test("a profile without a name in its vCard has the nickname", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     await anna.chat.people.add(bert.address);

@@ -343,6 +343,27 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => later.texts(group), ["welcome", "thanks", "hello"]);
   });
 
+  test("the list shows that a member who has left was added again, and that another was removed while offline", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const group = "again@conference.localhost";
+    await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", anna.address);
+    await server.command("room", "set", group, "--member", bert.address, "--member", carla.address);
+    for (const { chat } of [bert, carla]) await equals(async () => (await chat.groups.rights(group)).role, "member");
+    await carla.say(group, "first");
+    await bert.sees(group, "first");
+    await bert.chat.groups.leave(group);
+    await equals(() => bert.summary(group), undefined);
+    carla.proxy.isDown = true;
+    carla.proxy.cut();
+
+    await server.command("room", "set", group, "--member", bert.address, "--none", carla.address);
+    await equals(() => [bert.summary(group).left, bert.summary(group).mayRejoin], [true, true]);
+    await bert.chat.groups.join(group);
+    assert.equal((await bert.say(group, "second")).state, "sent");
+    carla.proxy.isDown = false;
+    await equals(() => [carla.timeline(group).get().error !== undefined, carla.summary(group)], [true, undefined]);
+  });
+
   test("a removed subscriber is told, and the group does not return when she writes", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = "former@conference.localhost";

@@ -30,8 +30,8 @@ const unregister = (connection, group) =>
     connection.request('set', xml('query', { xmlns: ns.REGISTER }, xml('remove')), group.address);
 
 /**
- * Ends the user's affiliation. In Eider 0.4, an owner must do that by the admin request, and an admin cannot. She then remains a
- * member who has left, as does the last owner of a public group.
+ * Ends the user's affiliation, and returns false if she keeps it: in a shared group's room, as the last owner of a public group,
+ * and as an admin in Eider 0.4. There, an owner needs the admin request.
  * @param {Connection} connection
  * @param {Group} group
  */
@@ -41,11 +41,13 @@ async function resign(connection, group) {
         await unregister(connection, group).catch((error) =>
             error.code === 'not-allowed' ? connection.request('set', demotion, group.address) : Promise.reject(error),
         );
+        return true;
     } catch (error) {
         ignoreRefusal(error);
-        if (reasonOf(error).code !== 'conflict') return;
+        if (reasonOf(error).code !== 'conflict') return false;
         if (!group.info) await group.describe(connection);
         if (!group.isPublic) throw new ChatError('last-owner', 'Choose another owner first, or delete the group.');
+        return false;
     }
 }
 
@@ -115,9 +117,14 @@ export class GroupActions {
         // An invitation can name any address, so it does not prove that this is a group.
         const group = this.#groups.find(to);
         if (!group || !to.includes('@')) return;
-        if (group.isLocal) await resign(connection, group);
-        // A remote server that is down must not keep the user in its group.
-        else if (group.info?.features.includes(ns.MUC)) unregister(connection, group).catch(logUnexpected);
+        if (group.isLocal) {
+            const hasResigned = await resign(connection, group);
+            // The server learns that a member has left when her bookmark stops joining.
+            if (!hasResigned && group.membership === 'occupant' && !group.bookmark) await this.#bookmark(connection, group, true);
+        } else if (group.info?.features.includes(ns.MUC)) {
+            // A remote server that is down must not keep the user in its group.
+            unregister(connection, group).catch(logUnexpected);
+        }
         const unsubscribe = xml('unsubscribe', { xmlns: ns.MUCSUB });
         if (group.isSubscribed) await connection.request('set', unsubscribe, to).catch(ignoreRefusal);
         await this.#forget(connection, group);

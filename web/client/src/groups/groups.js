@@ -169,6 +169,7 @@ export class Groups {
 
         const known = this.#groups.get(invitation.group);
         if (known?.isSubscribed || (known?.bookmark && known.wantsJoin)) return known.update();
+        if (known?.bookmark) this.outdated.emit(known.address);
         this.#session.storage.invitations
             .update((all) => [...all.filter(({ group }) => group !== invitation.group), invitation].slice(-INVITATIONS_MAX))
             .then(() => known?.update(), logUnexpected);

@@ -218,6 +218,7 @@ export class List {
                   .filter((one) => !one.retracted)
                   .at(-1)
             : undefined;
+        const hasLeft = Boolean(entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed));
         const ownName = group ? group.info?.name || group.bookmark?.attrs.name : names.of(address) || entry?.profileName;
         return {
             ...flags,
@@ -225,8 +226,8 @@ export class List {
             name: contacts.items.get(address)?.attrs.name || entry?.name || ownName || undefined,
             isGroup: Boolean(group),
             isPublic: Boolean(group?.isPublic),
-            left: flags.left || group?.membership === 'removed',
-            mayRejoin: Boolean(entry?.left),
+            left: flags.left || hasLeft || group?.membership === 'removed',
+            mayRejoin: Boolean(entry && hasLeft),
             unread: flags.markedUnread ? unread || 1 : unread,
             latest: unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest })) ? unsent : preview,
         };

@@ -31,7 +31,7 @@ export class Unlisted {
     addresses() {
         return [...this.#recent].flatMap(([address, { messages }]) => {
             const group = this.#parts.groups.find(address);
-            return messages.length && (!group || group.wantsJoin || group.takesPart) ? address : [];
+            return messages.length && (!group || group.takesPart || (group.bookmark && group.wantsJoin)) ? address : [];
         });
     }
 
