@@ -372,7 +372,8 @@ describe("the API", { concurrency: 3 }, () => {
     await bert.say(group, "hello");
     await equals(() => bert.summary(group).left, false);
     // After this, nothing else would read the archive again.
-    await equals(() => bert.messages(group)[0].time, bert.summary(group).latest.time);
+    const archived = await (await deviceOf(t, bert)).sees(group, "hello");
+    await equals(() => bert.messages(group)[0].time, archived.time);
 
     await anna.chat.groups.setRole(group, bert.address, "none");
     await equals(() => [bert.timeline(group).get().error?.code, bert.summary(group)], ["forbidden", undefined]);
