@@ -23,6 +23,7 @@ mod database_faults;
 mod delay;
 mod deletion;
 mod founders;
+mod groups;
 mod history;
 mod hooks;
 mod members;

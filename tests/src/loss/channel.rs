@@ -49,6 +49,15 @@ impl Endpoints {
         }
     }
 
+    /// One value for each address, for clients that choose their member themselves.
+    pub fn each(&self) -> Vec<Endpoints> {
+        let only = |address: &SocketAddr| Endpoints {
+            addresses: [*address].into(),
+            ..self.clone()
+        };
+        self.addresses.iter().map(only).collect()
+    }
+
     /// Numbers the account names from `first` on.
     pub fn beginning_with(self, first: u32) -> Endpoints {
         Endpoints { first, ..self }

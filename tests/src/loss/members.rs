@@ -192,7 +192,7 @@ fn component_ports(cluster: &Cluster) -> Vec<(Ipv4Addr, u16)> {
         .collect()
 }
 
-fn endpoints(cluster: &Cluster) -> Result<Endpoints> {
+pub fn endpoints(cluster: &Cluster) -> Result<Endpoints> {
     let client_address =
         |member: &Arc<crate::harness::Server>| (member.address, member.port).into();
     let addresses: Vec<SocketAddr> = cluster.members.iter().map(client_address).collect();
@@ -314,7 +314,7 @@ pub fn restart(cluster: &Cluster, member: usize) -> Result<()> {
 }
 
 /// Freezes the keeper until others have taken over its accounts. It must exit when it is resumed.
-fn freeze(cluster: &Cluster, keeper: usize) -> Result<()> {
+pub fn freeze(cluster: &Cluster, keeper: usize) -> Result<()> {
     let member = &cluster.members[keeper];
     let exits_before = member.restart_exits();
     member.freeze(true)?;

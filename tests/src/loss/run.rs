@@ -23,7 +23,8 @@ use super::powercut::PowerCut;
 use super::remote::{self, Remote};
 use super::verdict::Verdict;
 use super::{
-    Fault, cuts, delay, founders, members, outside, points, rooms, subscribers, table, upgrade,
+    Fault, cuts, delay, founders, groups, members, outside, points, rooms, subscribers, table,
+    upgrade,
 };
 use crate::harness::{NAMED, temporary_directory};
 use crate::load::certs;
@@ -123,6 +124,20 @@ pub struct Options {
     /// Run only this: kill each member in turn for this many minutes. Every session must survive.
     #[arg(long, value_name = "MINUTES")]
     pub in_turn: Option<u32>,
+    /// Run only this, for this long: small groups moderate, come and go on three members with pause points, and are compared with
+    /// a model.
+    #[arg(long, value_name = "SECONDS")]
+    pub groups: Option<u64>,
+    /// The number of groups.
+    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u32).range(4..))]
+    pub group_count: u32,
+    /// What happens to the cluster during `--groups`. A kind that is named twice happens twice as often.
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "stop,kill,freeze,join,pin,cancelled-pin,stop,kill"
+    )]
+    pub disturbances: Vec<groups::Disturbance>,
     /// Report a sender's slowest message if it waited this long for its answer, with the events
     /// during the wait. The default is longer than it takes to detect a frozen member.
     #[arg(long, value_name = "SECONDS", default_value_t = 25)]
@@ -317,6 +332,9 @@ async fn run_seeded(options: &Options) -> Result<()> {
     }
     if let Some(times) = options.founders {
         return founders::run(options.members, times).await;
+    }
+    if let Some(seconds) = options.groups {
+        return groups::run(options, Duration::from_secs(seconds)).await;
     }
     if let Some(service) = &options.service {
         return outside::run(options, service).await;

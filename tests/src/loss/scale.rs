@@ -81,7 +81,7 @@ fn wait_for_balance(cluster: &Cluster) -> Result<()> {
 }
 
 /// Removes a member as an operator would. It hands over its slots and exits.
-async fn retire(cluster: &Cluster, member: usize) -> Result<()> {
+pub async fn retire(cluster: &Cluster, member: usize) -> Result<()> {
     let status = cluster.status(member).await?;
     let id = status["member"].as_str().unwrap_or_default();
     let remove = ["cluster", "remove", id].map(str::to_owned);
