@@ -90,6 +90,9 @@ impl ClientState {
         if !self.inactive {
             return vec![delivery];
         }
+        if self.is_held_already(&delivery) {
+            return Vec::new();
+        }
         match urgency(&delivery.stanza) {
             // A stored message (a delivery debt) is never dropped, because the client must acknowledge it.
             Urgency::Discardable if delivery.debt.is_none() => Vec::new(),
@@ -103,6 +106,17 @@ impl ClientState {
                 all
             }
         }
+    }
+
+    /// Whether a room repeats a broadcast after a move. It must not take the place of the original, behind later ones.
+    fn is_held_already(&self, delivery: &Delivery) -> bool {
+        let room = delivery.stanza.from().map(Jid::bare_str);
+        let mut held = self.held.iter().flat_map(|held| &held.stanzas);
+        delivery.step > 0
+            && delivery.origin != Origin::Answer
+            && held.any(|(_, old)| {
+                old.step >= delivery.step && old.stanza.from().map(Jid::bare_str) == room
+            })
     }
 
     fn can_hold(&self, delivery: &Delivery) -> bool {

@@ -68,7 +68,9 @@ impl Mirror {
             self.queue = VecDeque::new();
         }
         for (seat, position) in news.heard {
-            match self.heard.iter_mut().find(|known| known.0 == seat) {
+            let is_same_kind = |known: i64| known.is_negative() == position.is_negative();
+            let mut known = self.heard.iter_mut();
+            match known.find(|known| known.0 == seat && is_same_kind(known.1)) {
                 Some(known) => known.1 = position,
                 None => self.heard.push((seat, position)),
             }
@@ -84,7 +86,12 @@ impl Mirror {
         saved.acknowledged_to = saved.acknowledged_to.map(|at| at.max(self.acknowledged_to));
         saved.queue = self.queue.into();
         for (seat, position) in &self.heard {
-            saved.seats.0.get_mut(*seat as usize)?.heard = *position;
+            let seat = saved.seats.0.get_mut(*seat as usize)?;
+            if position.is_negative() {
+                seat.step = position.unsigned_abs();
+            } else {
+                seat.heard = *position;
+            }
         }
         saved.mirrored = Some((self.paid.up_to, self.paid.above));
         // `is_unsure`: the client may resend messages that the failed member stored but did not count. `has_missed`: presence

@@ -493,10 +493,9 @@ impl Router {
         self.delivery.bounce_undelivered(&delivery.stanza);
     }
 
-    /// Reports the requests that wait for an answer, and the tables of the rooms.
+    /// Reports the requests that wait for an answer.
     pub fn measure(&self, metrics: &Metrics) {
         self.pending_requests.measure(metrics);
-        self.rooms.measure(metrics);
     }
 }
 

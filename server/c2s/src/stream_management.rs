@@ -51,6 +51,7 @@ impl Sent {
             debt: self.debt,
             origin: self.origin,
             position: 0,
+            step: 0,
             held_since: None,
         })
     }

@@ -425,6 +425,11 @@ impl Peers {
         self.send_raw(slot, message, Box::new(on_reply));
     }
 
+    /// Like [`Peers::send`], for a message whose reply is not needed.
+    pub fn tell(&self, slot: Slot, message: &dyn Encode) {
+        self.send_raw(slot, message, Box::new(drop));
+    }
+
     fn send_raw(&self, slot: Slot, message: &dyn Encode, on_reply: Waiter) {
         let Some(shared) = &self.0 else {
             return on_reply(Reply::Failed);

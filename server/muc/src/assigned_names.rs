@@ -316,12 +316,8 @@ impl Task {
                 && room.affiliations.of(user) >= Affiliation::Member
         };
         if must_release {
-            let displaced = room.sessions_of(&key);
             let out = room.release_nick(key, &holders)?;
             self.run_all_effects(out, &mut None).await;
-            for session in &displaced {
-                self.update_seat(session);
-            }
         }
 
         if is_closed {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::mailbox::Refused;
+use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
 };
@@ -143,9 +143,7 @@ impl Task {
         match work {
             Work::Awake(client) => self.wake(&client).await,
             Work::Read(client, missed) => self.send_missed_page(&client, missed).await,
-            Work::Rejoin(client, address, position) => {
-                self.rejoin(&client, &address, position).await
-            }
+            Work::Rejoin(report) => self.rejoin(report).await,
             // A follower is a session of a subscriber (MUC/Sub).
             Work::Follower(job) => {
                 Box::pin(self.handle_follower_job(job)).await;
@@ -228,10 +226,14 @@ impl Task {
         let Some((Some(missed), live)) = state else {
             return CatchUp::Impossible;
         };
-        // Give `then` the room's newest step, and the notes the archive position 0, so that one loop can send both.
-        let then = then.map(|stanza| (live.step, stanza));
-        let missed = missed.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
-        for (step, stanza) in missed.chain(then) {
+        let notes = missed.into_iter().map(|(step, stanza)| {
+            (
+                step,
+                Delivery::room(stanza, 0).at_step(self.shared.step_for_sessions(step)),
+            )
+        });
+        let then = then.map(|(stanza, position)| (live.step, Delivery::room(stanza, position)));
+        for (step, stanza) in notes.chain(then).collect::<Vec<_>>() {
             if let Err(refused) = delivery::send_missed(to, stanza, &self.shared.cache).await {
                 self.fall_behind(to, read_position, refused);
                 return CatchUp::Partial;
@@ -360,7 +362,8 @@ impl Task {
             }
             let outcome = match room.for_late_delivery(row) {
                 Some(stanza) => {
-                    delivery::send_missed(to, (stanza, row.pos.0), &self.shared.cache).await
+                    let missed = Delivery::room(stanza, row.pos.0);
+                    delivery::send_missed(to, missed, &self.shared.cache).await
                 }
                 None => Ok(()),
             };

@@ -25,8 +25,14 @@ use crate::room::{Event, Frame, Incoming, Room};
 
 /// Sends a reply to a client. Returns false if the mailbox refused it.
 pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
+    answer_at_step(to, stanza, 0)
+}
+
+pub fn answer_at_step(to: &Arc<SessionHandle>, stanza: Stanza, step: u64) -> bool {
     forget_address(to, &stanza);
-    to.mailbox.push(Delivery::answer(stanza)).is_ok()
+    to.mailbox
+        .push(Delivery::answer(stanza).at_step(step))
+        .is_ok()
 }
 
 /// Whether a client gets a stanza of the room. It gets nothing from occupants that it blocks, not even their presence, because it
@@ -72,7 +78,7 @@ fn forget_address(to: &SessionHandle, stanza: &Stanza) {
 ///
 /// # Errors
 /// The client's mailbox refused it.
-pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
+pub fn send(to: &Arc<SessionHandle>, stanza: Stanza, step: u64) -> Result<(), Refused> {
     forget_address(to, &stanza);
     let delivery = if is_unavailable_presence(&stanza) {
         // The notice that the client has left bypasses the mailbox's limit, which is safe because there is only one per join.
@@ -81,17 +87,14 @@ pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
     } else {
         Delivery::room(stanza, 0)
     };
-    to.mailbox.push(delivery)
+    to.mailbox.push(delivery.at_step(step))
 }
 
-/// Forwards an IQ to a client. If the mailbox refuses it, returns an event with an error reply on the client's behalf.
-pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
-    let Err(_) = to.mailbox.push(Delivery::direct(stanza.clone())) else {
-        return None;
-    };
+/// The event with which a room answers a forwarded request on behalf of a client that cannot take it.
+pub fn refusal(client: &Arc<SessionHandle>, request: &Stanza) -> Option<Event> {
     let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
-    let stanza = error_reply(&stanza, &error)?;
-    let from = to.clone();
+    let stanza = error_reply(request, &error)?;
+    let from = client.clone();
     Some(Event::Received(Incoming { from, stanza }, None))
 }
 
@@ -122,6 +125,7 @@ pub fn cannot_be_replayed(frame: &Frame) -> bool {
 pub async fn broadcast(
     room: &Room,
     frame: &Frame,
+    step: u64,
     cache: &AccountCache,
     metrics: &Metrics,
 ) -> Vec<Undelivered> {
@@ -153,8 +157,8 @@ pub async fn broadcast(
         // A client that has just become inactive is still `Live`. It is returned as undelivered, and the caller changes its
         // state.
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
-        let delivery =
-            is_live.then(|| Delivery::room(stanza.clone(), frame.position.unwrap_or_default().0));
+        let position = frame.position.unwrap_or_default().0;
+        let delivery = is_live.then(|| Delivery::room(stanza.clone(), position).at_step(step));
         let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
         if let Some(Ok(())) = pushed {
             delivered += 1;
@@ -177,16 +181,16 @@ pub async fn broadcast(
 /// The client's mailbox refused it, or its account cannot be read.
 pub async fn send_missed(
     to: &Arc<SessionHandle>,
-    (stanza, position): (Stanza, i64),
+    missed: Delivery,
     cache: &AccountCache,
 ) -> Result<(), Refused> {
-    if !is_shown(to, &stanza, cache)
+    if !is_shown(to, &missed.stanza, cache)
         .await
         .map_err(|_| Refused::Full)?
     {
         return Ok(());
     }
-    to.mailbox.push(Delivery::room(stanza, position))
+    to.mailbox.push(missed)
 }
 
 fn may_block(cache: &AccountCache, handle: &SessionHandle) -> bool {

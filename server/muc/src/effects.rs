@@ -30,13 +30,17 @@ impl Task {
         out: Effects,
         done: &mut Option<oneshot::Sender<Stored>>,
     ) {
+        self.store_announced(&out, &VecDeque::new()).await;
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
         while let Some(effect) = queue.pop_front() {
             // Any effect can change the number of occupants, which `list_occupants` updates for room searches.
             let more = self.run_one_effect(effect, &mut queue, done).await;
             self.list_occupants();
-            queue.extend(more.0);
+            if !more.0.is_empty() {
+                self.store_announced(&more, &queue).await;
+                queue.extend(more.0);
+            }
         }
         if matches!(&self.state, RoomState::Room(room) if room.is_destroyed()) {
             self.state = RoomState::Unloaded(None);
@@ -65,10 +69,11 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) -> Effects {
         match effect {
-            Effect::Answer(to, stanza) => self.answer(&to, stanza),
+            Effect::Answer(to, stanza) => self.answer(&to, stanza, queue),
+            Effect::Respond(to, stanza) => self.respond(&to, stanza),
             Effect::Show(to, stanza) => {
                 match delivery::is_shown(&to, &stanza, &self.shared.cache).await {
-                    Ok(true) => self.answer(&to, stanza),
+                    Ok(true) => self.show(&to, stanza),
                     Ok(false) => {}
                     Err(_) => {
                         queue.retain(
@@ -79,9 +84,7 @@ impl Task {
                 }
             }
             Effect::Send(to, stanza) if stanza.kind() == Kind::Iq => {
-                if let Some(event) = delivery::request(&to, stanza) {
-                    return self.apply(event);
-                }
+                return self.request(&to, stanza);
             }
             // An update of a client's own presence is no reason to wake an inactive phone, so it is deferred.
             Effect::Send(to, stanza)
@@ -91,7 +94,7 @@ impl Task {
             {
                 self.defer_own_presence(&to);
             }
-            Effect::Send(to, stanza) => self.send(&to, stanza),
+            Effect::Send(to, stanza) => self.send(&to, stanza, queue),
             Effect::Broadcast(frame) => return self.broadcast(&frame).await,
             Effect::Read(to, read_position) => {
                 self.read_next_page(to, read_position, Duration::ZERO)
@@ -153,21 +156,23 @@ impl Task {
         }
     }
 
-    /// Sends a frame to the occupants and then to the followers. A join or leave is first reported to the cluster member that
-    /// would take over the room, and the followers' rights are checked again if the room has changed.
+    /// Sends a frame to the occupants and then to the followers. Their rights are checked again if the room has changed.
     async fn broadcast(&mut self, frame: &Frame) -> Effects {
-        self.inform_successor(frame);
         self.check_followers();
         let RoomState::Room(room) = &mut self.state else {
             return Effects::default();
         };
         let before = room.record_broadcast(frame);
+        let is_replayable = room.notes.newest_step > before.step;
+        let step = if is_replayable { before.step + 1 } else { 0 };
+        let step = self.shared.step_for_sessions(step);
         // `before` is the read position before this frame. If the broadcast panics, the room is reloaded and the occupants
         // continue from there.
         self.broadcast_start = Some(before);
         // `late` has the clients that did not get the frame with the others, for example because they are inactive or their
         // mailbox is full. Each is handled separately: it normally catches up later, and is removed if it cannot.
-        let late = delivery::broadcast(room, frame, &self.shared.cache, &self.shared.metrics).await;
+        let late =
+            delivery::broadcast(room, frame, step, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();
         for late in late {
             out.0

@@ -25,7 +25,9 @@ pub struct GrantedRoles {
 impl Room {
     /// The granted roles as entries of the stored occupant list. These have a bare JID and no nickname.
     pub(crate) fn granted(&self) -> Vec<RoomOccupant> {
+        // A mute is stored with the affiliation, and can end while its user is absent.
         let inside = self.occupants.notable();
+        let inside = inside.filter(|one| !self.affiliations.is_muted(&one.account));
         let inside = inside.map(|one| (one.account.as_str(), (one.role, one.affiliation)));
         let absent = self.granted.absent.iter();
         let all = inside.chain(absent.map(|(account, had)| (account.as_str(), *had)));

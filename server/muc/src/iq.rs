@@ -1,7 +1,5 @@
 //! XEP-0045 §6.4 to §6.6, §17.4: IQ requests to a room, including service discovery, and those that it forwards to occupants.
 
-use std::collections::VecDeque;
-
 use eider_storage::Timestamp;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -9,37 +7,12 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
-use eider_xmpp::stanza::{IqType, Stanza};
+use eider_xmpp::stanza::IqType;
 
 use crate::access::Refusal;
 use crate::affiliation::Entry;
 use crate::room::{AccountRequest, Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
-
-/// Maximum number of unanswered requests between occupants.
-const FORWARDED_MAX: usize = 1_000;
-
-/// The error that the room returns on a client's behalf (RFC 6121 §8.5.3.2.1).
-fn unanswered() -> StanzaError {
-    refuse(StanzaCondition::ServiceUnavailable)
-}
-
-/// A request that the room has forwarded to an occupant.
-struct Request {
-    /// The id of the forwarded stanza.
-    id: u64,
-    /// The key of the session that received it.
-    recipient: u64,
-    /// The original request.
-    by: Incoming,
-}
-
-/// Requests that wait for an answer, the oldest first.
-#[derive(Default)]
-pub struct ForwardedRequests {
-    requests: VecDeque<Request>,
-    last_id: u64,
-}
 
 impl Room {
     /// Handles an IQ to the room or to an occupant.
@@ -159,62 +132,9 @@ impl Room {
         let clients = target.clients.iter().rev();
         let connected = clients.clone().find(|client| client.handle.has_stream());
         let client = connected.unwrap_or_else(|| target.newest());
-        self.forwarded.last_id += 1;
-        let id = self.forwarded.last_id;
-        let forwarded = input.stanza.rewrite().from(requester.jid.clone());
-        let forwarded = forwarded
-            .to(client.handle.full.clone())
-            .id(&id.to_string())
-            .build();
-        out.send(&client.handle, forwarded);
-        if self.forwarded.requests.len() == FORWARDED_MAX
-            && let Some(oldest) = self.forwarded.requests.pop_front()
-        {
-            out.refuse(&oldest.by, &unanswered());
-        }
-        self.forwarded.requests.push_back(Request {
-            id,
-            recipient: client.handle.key,
-            by: input.clone(),
-        });
+        let (from, to) = (requester.jid.to_jid(), client.handle.clone());
+        self.forward(input, from, &to, out);
         Ok(())
-    }
-
-    /// Fails the requests that were forwarded to clients that have since left.
-    pub(crate) fn fail_orphaned_requests(&mut self, out: &mut Effects) {
-        let occupants = &self.occupants;
-        self.forwarded.requests.retain(|request| {
-            let is_occupant = occupants.key_of(request.recipient).is_some();
-            if !is_occupant {
-                out.refuse(&request.by, &unanswered());
-            }
-            is_occupant
-        });
-    }
-
-    /// Forwards a client's response to the requester.
-    fn forward_response(&mut self, input: &Incoming, out: &mut Effects) {
-        let id = input.stanza.id().and_then(|id| id.parse::<u64>().ok());
-        let mut requests = self.forwarded.requests.iter();
-        let answers =
-            |request: &Request| Some(request.id) == id && request.recipient == input.from.key;
-        let Some(at) = requests.position(answers) else {
-            return;
-        };
-        let Some(Request { by, .. }) = self.forwarded.requests.remove(at) else {
-            return;
-        };
-        let id = by.stanza.id().map(|id| id.into_owned()).unwrap_or_default();
-        let mut answer: Stanza = input
-            .stanza
-            .rewrite()
-            .id(&id)
-            .to(by.from.full.clone())
-            .build();
-        if let Some(recipient) = by.stanza.to() {
-            answer = answer.rewrite().from(recipient.clone()).build();
-        }
-        out.0.push(Effect::Answer(by.from, answer));
     }
 
     /// §6.4, §7.12: answers `disco#info` about the room, the requester's reserved nickname, or a command.

@@ -10,8 +10,7 @@
 //! reporting that to the room. Until it does, or a grace period expires, the occupant is *absent*: it has a placeholder instead
 //! of a session, whose `lost_since` is set.
 //!
-//! A readmitted client is sent what it has missed. Steps exist only in memory, and begin at 0 with each load. Loading adds steps
-//! that describe the room's current state, so a client that is sent all steps after 0 learns who is there.
+//! A readmitted client is sent what it has missed. One that is sent all steps after 0 learns the room's whole state.
 //!
 //! Most functions return `Effects`: the stanzas to send and other actions, which the task carries out afterwards.
 
@@ -40,6 +39,8 @@ use crate::creating::{initial_config, may_create};
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
+use crate::stored_occupants::StoredList;
+use crate::stored_steps::{StoredSteps, is_step_row};
 use crate::subscriptions::requests::subscribing_nick;
 use crate::task::{RoomState, Task};
 use crate::unloading::StoredOccupants;
@@ -100,12 +101,13 @@ impl Task {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
         if let RoomState::Unloaded(Some(kept)) = &self.state {
-            // The kept list replaces the stored one, so clear that. Once this write has succeeded, an earlier write with an
-            // unknown outcome can no longer change what is read below.
-            storage.room_occupants_set(kept.room, &[]).await?;
+            // The kept list replaces the stored one. Once this write has succeeded, an earlier write with an unknown outcome can no
+            // longer change what is read below.
+            let rows = self.rows_for_crash(&kept.occupants);
+            storage.room_occupants_set(kept.room, &rows).await?;
         }
         let found = storage.room_find(service, name, clock::timestamp()).await?;
-        let (record, affiliations, mut occupants) = match found {
+        let (record, affiliations, occupants) = match found {
             Some(RoomFound::Room(room, affiliations, stored)) => (room, affiliations, stored),
             Some(RoomFound::Gone(gone)) => return Ok(self.mark_nonexistent(Some(gone))),
             None => return Ok(self.mark_nonexistent(None)),
@@ -115,26 +117,27 @@ impl Task {
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
         let mut room = Room::new(jid, &record, &affiliations, last, limits, ids);
         read_history(&*storage, &mut room).await?;
-        // If the room's previous member has failed, it may have announced occupants that it had not stored yet. They are added as
-        // entries without presence, so that their departure is announced.
-        let unstored = self.take_unstored(&occupants);
-        occupants.extend(unstored);
-        if !occupants.is_empty() {
-            occupants.append(&mut self.take_kept_occupants());
-            // The write may remove entries from the database and still report an error. So keep the whole list in `self.state`,
-            // where the next attempt to load finds it.
-            let (room, to_store) = (record.id, self.occupants_to_keep_stored(&occupants));
+        if matches!(self.state, RoomState::Unloaded(None)) {
+            // What a closing room has stored is not all true after a crash. The write may succeed and still report an error, so
+            // keep the whole list in `self.state`, where the next attempt to load finds it.
+            let (room, rows) = (record.id, self.rows_for_crash(&occupants));
+            let must_write = rows != occupants;
             self.state = RoomState::Unloaded(Some(StoredOccupants { room, occupants }));
-            storage.room_occupants_set(room, &to_store).await?;
+            if must_write {
+                storage.room_occupants_set(room, &rows).await?;
+            }
         }
-        // Either way, the whole list is now in `self.state`, if there is one.
         let stored = self.take_kept_occupants();
-        // Entries without a nickname are not clients but granted roles, which differ from what the user's affiliation gives.
-        // `readmit` skips them, and `load_granted` keeps them for users who are not back yet. The write above may have removed
-        // them from the database, so `stored_roles` is cleared.
         let effects = self.readmit(&mut room, &stored, leaver);
         room.load_granted(&stored, clock::timestamp());
-        self.stored_roles.clear();
+        self.stored_roles = room.granted();
+        let is_client = |row: &&RoomOccupant| !row.nick.is_empty() && !is_step_row(&self.jid, row);
+        let is_whole = stored.iter().filter(is_client).count() == room.occupants().clients_len();
+        self.stored_list = if is_whole {
+            StoredList::Current
+        } else {
+            StoredList::Stale
+        };
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
         let (absent, clients): (Vec<_>, Vec<_>) =
@@ -150,33 +153,7 @@ impl Task {
             .await;
         fault::reached(Point::RoomLoaded);
         self.state = RoomState::Room(Box::new(room));
-        self.loaded_at = tokio::time::Instant::now();
-        if !absent.is_empty() || clients.iter().any(|client| self.must_be_stored(client)) {
-            self.schedule_store();
-        }
         Ok(effects)
-    }
-
-    /// The occupants that stay in the database after loading: all in a cluster, where this server may fail too, and otherwise
-    /// none.
-    fn occupants_to_keep_stored(&self, stored_list: &[RoomOccupant]) -> Vec<RoomOccupant> {
-        let mut all = if self.shared.sessions.peers.is_member() {
-            stored_list.to_vec()
-        } else {
-            Vec::new()
-        };
-        let is_federated = |occupant: &&mut RoomOccupant| {
-            occupant
-                .jid
-                .parse()
-                .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
-        };
-        // Federated users are stored without presence, so that a load after a crash removes them from the room. It would be
-        // unknown what they have received.
-        all.iter_mut()
-            .filter(is_federated)
-            .for_each(|occupant| occupant.presence.clear());
-        all
     }
 
     /// Takes the occupants that were kept when the room's state was discarded.
@@ -192,6 +169,7 @@ impl Task {
     /// name is still reserved.
     fn mark_nonexistent(&mut self, gone: Option<RoomGone>) -> Effects {
         let mut effects = Effects::default();
+        self.stored_list = StoredList::Current;
         for stored in self.take_kept_occupants() {
             if let Some(handle) = self.find_session(&stored, None) {
                 self.notify_removed(&handle, &stored, &mut effects);
@@ -202,7 +180,7 @@ impl Task {
     }
 
     /// Readmits each stored client whose session still exists, has not left, and may still join. Announces the others as gone.
-    /// Occupants are identified by `key`, their normalised nickname, and `mark_changed` adds a step with the presence of each.
+    /// Occupants are identified by `key`, their normalised nickname. Entries without one are granted roles.
     ///
     /// It then arranges for each readmitted client to be sent what it has missed. One without `knows_occupants` may have missed
     /// joins or leaves, so it needs all steps. An absent client catches up when it rejoins. A client that has missed messages, or
@@ -216,7 +194,10 @@ impl Task {
     ) -> Effects {
         let (mut effects, mut missing) = (Effects::default(), BTreeMap::new());
         let mut readmitted = Vec::new();
-        for stored in stored_list {
+        for stored in stored_list
+            .iter()
+            .filter(|row| !is_step_row(&self.jid, row))
+        {
             let Some(key) = nick::key(&stored.nick) else {
                 continue;
             };
@@ -235,21 +216,16 @@ impl Task {
                 let role = Role::from_name(&stored.role);
                 let input = Incoming { from, stanza };
                 room.add_client(&input, &stored.nick, &key, role);
-                room.mark_changed(&key);
                 readmitted.push((input.from, stored));
             } else {
                 self.notify_removed(&from, stored, &mut effects);
                 missing.insert(key, stored);
             }
         }
-        // Add steps with the subject and with whether real JIDs are visible, for clients that may have missed a change. A session
-        // that rejoins is resent all steps since the older of the room's last two checkpoints. Two calls move both to the current
-        // step, so that the steps of loading are not resent for that reason.
-        if !stored_list.iter().any(|one| room.is_known_state_mark(one)) {
-            room.note_room_state();
-        }
-        room.notes.checkpoint();
-        room.notes.checkpoint();
+        room.load_steps(
+            StoredSteps::read(&self.jid, stored_list),
+            clock::timestamp(),
+        );
         let live = room.live_position();
         for (client, stored) in readmitted {
             let read_position = ReadPosition {
@@ -262,7 +238,9 @@ impl Task {
                 .of(client.key)
                 .map(|occupant| occupant.jid.to_jid())
             {
-                self.seat(&client, &address, read_position.position);
+                self.shared
+                    .sessions
+                    .seat(&client, &address, read_position.position);
             }
             if client.mailbox.lost_since().is_some() {
                 room.set_delivery_state(client.key, DeliveryState::Behind(read_position));

@@ -132,7 +132,7 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     if let Some(first) = copies.first() {
         let copy = copy_for(shared, first, stanza).await;
         for client in copies {
-            let _ = delivery::send(client, copy.clone());
+            let _ = delivery::send(client, copy.clone(), 0);
         }
     }
     Ok(())

@@ -228,6 +228,10 @@ pub struct Occupants {
     by_nick: BTreeMap<String, Box<Occupant>>,
     /// Maps each session's key to the key of its nickname.
     by_session: HashMap<u64, String, RandomState>,
+    /// Maps each client's full JID to its session's key. A full JID is in the room at most once, whatever its nickname.
+    by_jid: HashMap<Jid, u64, RandomState>,
+    /// The clients that have left since the occupants were last stored.
+    departed: Vec<Jid>,
     /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
     notable: BTreeSet<String>,
     version: u64,
@@ -319,7 +323,23 @@ impl Occupants {
         self.get(self.key_of(session)?)
     }
 
-    /// Adds a client to the occupant with this key, or creates the occupant with `new`. Returns true if it was created.
+    /// The client with this full JID, whichever session it had last, and its occupant.
+    pub fn with_jid(&self, full: &Jid) -> Option<(&Occupant, &Client)> {
+        let session = *self.by_jid.get(full)?;
+        let occupant = self.of(session)?;
+        let mut clients = occupant.clients.iter();
+        Some((
+            occupant,
+            clients.find(|client| client.handle.key == session)?,
+        ))
+    }
+
+    pub fn take_departed(&mut self) -> Vec<Jid> {
+        std::mem::take(&mut self.departed)
+    }
+
+    /// Adds a client to the occupant with this key, or creates the occupant with `new`. Returns true if it was created. The client
+    /// replaces one with the same full JID, which must not have another nickname.
     pub fn enter(
         &mut self,
         key: &str,
@@ -327,24 +347,15 @@ impl Occupants {
         config: &RoomConfig,
         new: impl FnOnce(Client) -> Occupant,
     ) -> bool {
-        self.by_session.insert(client.handle.key, key.to_owned());
+        let session = &client.handle;
+        if let Some(replaced) = self.by_jid.insert(session.full.clone(), session.key) {
+            self.by_session.remove(&replaced);
+        }
+        self.by_session.insert(session.key, key.to_owned());
         if let Some(occupant) = self.by_nick.get_mut(key) {
-            let same = |other: &Client| other.handle.key == client.handle.key;
-            // A client that could not resume its lost session replaces it.
-            let is_replaced = |other: &Client| {
-                other.handle.full == client.handle.full
-                    && other.handle.mailbox.lost_since().is_some()
-            };
-            for replaced in occupant
-                .clients
-                .iter()
-                .filter(|other| is_replaced(other) && !same(other))
-            {
-                self.by_session.remove(&replaced.handle.key);
-            }
             occupant
                 .clients
-                .retain(|other| !same(other) && !is_replaced(other));
+                .retain(|other| other.handle.full != session.full);
             occupant.clients.push(client);
             occupant.clear_cached_presence();
             return false;
@@ -359,14 +370,20 @@ impl Occupants {
         true
     }
 
-    /// Replaces the session of the occupant's client with the same full JID. Returns that client's delivery state.
-    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<DeliveryState> {
-        let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
-        let client = clients.find(|client| client.handle.full == session.full)?;
-        self.by_session.remove(&client.handle.key);
-        self.by_session.insert(session.key, key.to_owned());
-        (client.handle, client.has_rejoined) = (session.clone(), true);
-        Some(client.delivery_state)
+    /// Gives the client with the same full JID this session. Returns its previous session and its delivery state.
+    pub fn reattach(
+        &mut self,
+        session: &Arc<SessionHandle>,
+    ) -> Option<(Arc<SessionHandle>, DeliveryState)> {
+        let previous = std::mem::replace(self.by_jid.get_mut(&session.full)?, session.key);
+        let key = self.by_session.remove(&previous)?;
+        let mut clients = self.by_nick.get_mut(&key)?.clients.iter_mut();
+        let client = clients.find(|client| client.handle.key == previous)?;
+        self.by_session.insert(session.key, key);
+
+        client.has_rejoined = true;
+        let previous = std::mem::replace(&mut client.handle, session.clone());
+        Some((previous, client.delivery_state))
     }
 
     /// Removes a client, and the occupant if it has no other.
@@ -376,6 +393,8 @@ impl Occupants {
         let mut clients = occupant.clients.iter();
         let at = clients.position(|client| client.handle.key == session)?;
         let client = occupant.clients.remove(at);
+        self.by_jid.remove(&client.handle.full);
+        self.departed.push(client.handle.full.clone());
         if occupant.clients.is_empty() {
             let occupant = self.by_nick.remove(&key)?;
             self.notable.remove(&key);
@@ -400,6 +419,8 @@ impl Occupants {
         self.version += 1;
         for client in &occupant.clients {
             self.by_session.remove(&client.handle.key);
+            self.by_jid.remove(&client.handle.full);
+            self.departed.push(client.handle.full.clone());
         }
         Some(*occupant)
     }
@@ -408,6 +429,8 @@ impl Occupants {
     pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
         self.version += 1;
         self.by_session.clear();
+        self.departed
+            .extend(self.by_jid.drain().map(|(full, _)| full));
         self.notable.clear();
         std::mem::take(&mut self.by_nick)
             .into_values()

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{RoomOccupant, Timestamp};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::user::{self, Item};
 use eider_xmpp::payload::muc::{Affiliation, Join, Role};
@@ -74,6 +74,11 @@ impl Room {
                 }
             }
             Ok(PresenceType::Unavailable) => {
+                // A session that has ended reports no seat, so after a move the room may know it only by its full JID.
+                let known = self.occupants.with_jid(&input.from.full);
+                if known.is_some_and(|(_, client)| client.handle.mailbox.lost_since().is_some()) {
+                    self.occupants.reattach(&input.from);
+                }
                 let presence = self.sanitized(stanza);
                 self.leave(&input.from, Some(&presence), &[], out);
                 Ok(())
@@ -123,6 +128,7 @@ impl Room {
         if before.is_none() && self.occupants.get(&key).is_none() {
             self.check_capacity(affiliation)?;
         }
+        self.end_earlier_visit(&input.from, &key, out);
         // An occupant keeps its role. A user who returns after a crash of the server gets back a role that was granted before.
         let role = before.as_ref().map(|before| before.role);
         let role = role.or_else(|| self.take_granted(&input.from.bare));
@@ -153,6 +159,29 @@ impl Room {
         self.announce_old_nick(old_key, out);
         self.is_new = false;
         Ok(())
+    }
+
+    /// Removes the client's earlier session, which it could not resume, unless that has the nickname with this key.
+    fn end_earlier_visit(&mut self, session: &SessionHandle, key: &str, out: &mut Effects) {
+        let Some((_, earlier)) = self.occupants.with_jid(&session.full) else {
+            return;
+        };
+        let earlier = earlier.handle.clone();
+        let has_nick = self
+            .occupants
+            .key_of(earlier.key)
+            .is_some_and(|old| old == key);
+        if earlier.key == session.key || has_nick {
+            return;
+        }
+
+        self.remove_client(&earlier, None, &[], out);
+        // The new session is in the room by the time that the departure is broadcast.
+        for effect in &mut out.0 {
+            if let Effect::Broadcast(frame) = effect {
+                frame.except.push(session.key);
+            }
+        }
     }
 
     /// Adds a client to the room, or replaces it if it is there already. `role` applies only if it becomes a new occupant.
@@ -327,15 +356,6 @@ impl Room {
         Ok(())
     }
 
-    pub(crate) fn sessions_of(&self, key: &str) -> Vec<Arc<SessionHandle>> {
-        let clients = self
-            .occupants
-            .get(key)
-            .into_iter()
-            .flat_map(|one| &one.clients);
-        clients.map(|client| client.handle.clone()).collect()
-    }
-
     /// §7.6: moves all clients of an occupant to a free nickname, although they have not asked for it.
     pub(crate) fn impose_nick(&mut self, old_key: &str, nick: &str, out: &mut Effects) {
         let (Some(before), Some(key)) = (self.occupants.get(old_key).cloned(), nick::key(nick))
@@ -402,8 +422,21 @@ impl Room {
         codes: &[u16],
         out: &mut Effects,
     ) {
+        // §17.3, rule 5: unavailable presence from a non-occupant is ignored.
+        if self.occupants.key_of(handle.key).is_some() {
+            self.remove_client(handle, presence, codes, out);
+            self.destroy_if_abandoned(out);
+        }
+    }
+
+    fn remove_client(
+        &mut self,
+        handle: &Arc<SessionHandle>,
+        presence: Option<&Stanza>,
+        codes: &[u16],
+        out: &mut Effects,
+    ) {
         let Some(outcome) = self.occupants.leave(handle.key) else {
-            // §17.3, rule 5: unavailable presence from a non-occupant is ignored.
             return;
         };
         let details = PresenceDetails {
@@ -435,7 +468,6 @@ impl Room {
                 }
             }
         }
-        self.destroy_if_abandoned(out);
     }
 
     /// §11.1: removes a client that is unreachable or has missed a stanza (status 333).
@@ -447,31 +479,28 @@ impl Room {
     pub(crate) fn announce_not_readmitted(&self, stored: &RoomOccupant, out: &mut Effects) {
         let is_hidden =
             Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
-        let (Ok(from), Ok(real)) = (
-            self.jid.with_resource(&stored.nick),
-            FullJid::parse(&stored.jid),
-        ) else {
-            return;
-        };
-        if !is_hidden {
-            let item = Item {
-                affiliation: self.affiliations.of(&real.bare()),
-                ..NOT_AN_OCCUPANT
-            };
-            let x = user::x(Some(&item), &[], None);
-            let id = self.occupant_id(&real.bare());
-            let gone = Stanza::empty(Kind::Presence);
-            let gone = gone
-                .rewrite()
-                .type_attr("unavailable")
-                .from(from)
-                .append(&x);
-            // If the occupant left before the room was unloaded, `stored.jid` is only its occupant JID. The occupant id is
-            // derived from the real JID, and is then left out.
-            let has_real_jid = real.bare() != self.jid;
-            let gone = if has_real_jid { gone.append(&id) } else { gone };
-            out.broadcast(gone.build());
+        let real = FullJid::parse(&stored.jid).map(|real| real.bare());
+        if !is_hidden && let Some(gone) = self.departure(&stored.nick, real.ok().as_ref()) {
+            out.broadcast(gone);
         }
+    }
+
+    /// The departure of a former occupant. The affiliation and the occupant id need its account.
+    pub(crate) fn departure(&self, nick: &str, account: Option<&BareJid>) -> Option<Stanza> {
+        let item = Item {
+            affiliation: account.map_or(Affiliation::None, |account| self.affiliations.of(account)),
+            ..NOT_AN_OCCUPANT
+        };
+        let x = user::x(Some(&item), &[], None);
+        let id = account.map(|account| self.occupant_id(account));
+
+        let gone = Stanza::empty(Kind::Presence);
+        let gone = gone.rewrite().type_attr("unavailable");
+        let mut gone = gone.from(self.jid.with_resource(nick).ok()?).append(&x);
+        if let Some(id) = &id {
+            gone = gone.append(id);
+        }
+        Some(gone.build())
     }
 
     /// Periodic work: unlocks a room that was never configured, and destroys an empty temporary one.

@@ -9,23 +9,23 @@
 //! An occupant is a nickname with one or more clients. Its key is that of the nickname, whereas `session` is the key of one
 //! client's session. A broadcast has two *forms*, with and without the real JID, and each client gets the one that it may see.
 //!
-//! Steps and notes exist only in memory. When a room is *loaded* after a restart or a move to another cluster member, it readmits
-//! its stored occupants, and adds steps from which clients that were behind can learn its current state.
+//! Notes exist only in memory. When a room is *loaded* after a restart or a move to another cluster member, it readmits its stored
+//! occupants, and rebuilds the notes from the stored steps (`stored_steps.rs`). Its new steps are higher than all earlier ones.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
-use bytes::Bytes;
-use eider_storage::{Position, RoomOccupant};
-use eider_xmpp::jid::{FullJid, Jid};
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::payload::muc::{Role, user};
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::delivery::is_unavailable_presence;
-use crate::message::is_subject;
 use crate::nick;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::room::{Frame, Room};
+use crate::stored_steps::{StoredSteps, Topic};
 
+/// The step of everything in a loaded room whose own step is no longer known. Only a client at step 0 is sent that again.
+pub(crate) const FIRST_STEP: u64 = 1;
 /// Maximum number of notes. A client that needs older ones is removed and must join again.
 const NOTES_MAX: usize = 2_000;
 /// Maximum number of entries in [`Notes::presences`]. For a client that has missed more, all occupants are visited.
@@ -77,6 +77,12 @@ pub struct Notes {
     dropped_presence_step: u64,
     /// The steps at the last two calls of [`Notes::checkpoint`], the older one first.
     checkpoints: [u64; 2],
+    /// Whether a checkpoint was taken since old steps were last forgotten.
+    has_new_checkpoint: bool,
+    /// The step at which the room was loaded.
+    pub loaded_step: u64,
+    /// The step of the newest broadcast that can be replayed.
+    pub newest_step: u64,
 }
 
 impl Notes {
@@ -88,18 +94,24 @@ impl Notes {
         }
     }
 
-    /// Records the current step. The room calls this at most every 30 seconds, and twice when it has been loaded.
+    /// Records the current step. The room calls this at most every 30 seconds.
     pub fn checkpoint(&mut self) {
         self.checkpoints = [self.checkpoints[1], self.now.step];
+        self.has_new_checkpoint = true;
     }
 
-    /// A step that is old enough for everything sent before it to have arrived. If a session or the room moves to another member,
-    /// stanzas in transit may be lost, so the steps after this one are sent again.
-    ///
-    /// It is the older checkpoint, because the newer one may have been taken just now. It is never before the dropped notes,
-    /// which cannot be sent again.
-    pub fn settled_step(&self) -> u64 {
-        self.checkpoints[0].max(self.dropped_step)
+    /// A step that is old enough for everything sent before it to have arrived. It is the older checkpoint, because the newer one
+    /// may have been taken just now.
+    fn settled_step(&self) -> u64 {
+        self.checkpoints[0]
+    }
+
+    /// The step from which to continue for a session that cannot report its own, as while a member of 0.4.0 remains. It may then
+    /// get broadcasts twice.
+    pub fn assumed_step(&self) -> u64 {
+        self.settled_step()
+            .max(self.dropped_step)
+            .max(self.loaded_step)
     }
 
     fn keep_presence(&mut self, step: u64, key: String) {
@@ -127,37 +139,80 @@ impl Room {
         self.notes.now
     }
 
-    /// Marks an occupant who was readmitted on loading as changed, so that clients that were behind get its presence.
-    pub fn mark_changed(&mut self, key: &str) {
-        self.notes.now.step += 1;
-        let step = self.notes.now.step;
-        if let Some(occupant) = self.occupants.get_mut(key) {
-            occupant.joined_step = step;
-            occupant.presence_step = step;
-            self.notes.keep_presence(step, key.to_owned());
+    /// Restores the steps of the readmitted occupants, and the notes. New steps begin at the time in microseconds, because an empty
+    /// room and a room of 0.4.0 store none, and a session may remember one from before.
+    pub fn load_steps(&mut self, stored: StoredSteps, now: Timestamp) {
+        let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
+        for key in &keys {
+            if let Some(occupant) = self.occupants.get_mut(key) {
+                (occupant.joined_step, occupant.presence_step) = (FIRST_STEP, FIRST_STEP);
+            }
+        }
+        self.notes.dropped_presence_step = FIRST_STEP;
+        self.notes.newest_step = FIRST_STEP;
+
+        for (step, topic) in stored.in_order() {
+            self.notes.newest_step = step;
+            if let Some(stanza) = self.load_step(step, &topic) {
+                let forms = Forms {
+                    with_jid: stanza.clone(),
+                    without_jid: stanza,
+                };
+                self.notes.keep(Note {
+                    step,
+                    joined_step: 0,
+                    forms,
+                    showed_jids: false,
+                });
+            }
+        }
+        self.stored_steps = stored;
+        self.notes.loaded_step = self.notes.newest_step.max(now.0.unsigned_abs());
+        self.notes.now.step = self.notes.loaded_step;
+    }
+
+    /// Restores one step. Returns the stanza for its note, if it needs one.
+    fn load_step(&mut self, step: u64, topic: &Topic) -> Option<Stanza> {
+        match topic {
+            Topic::Nick(nick) => {
+                let (key, shown_roles) = (nick::key(nick)?, &self.config.broadcast);
+                let Some(occupant) = self.occupants.get_mut(&key) else {
+                    return self.departure(nick, None);
+                };
+                if occupant.nick() != nick.as_str() || !shown_roles.has(occupant.role) {
+                    return self.departure(nick, None);
+                }
+                occupant.presence_step = step;
+                self.notes.keep_presence(step, key);
+                None
+            }
+            Topic::Subject => self.subject.clone(),
+            Topic::Settings => {
+                // Status codes: 104 (configuration changed), 172 (real JIDs are visible), 173 (only moderators see them).
+                let code = if self.config.shows_jids { 172 } else { 173 };
+                let x = user::x(None, &[104, code], None);
+                let message = Stanza::empty(Kind::Message);
+                let message = message.rewrite().type_attr("groupchat");
+                Some(message.from(self.jid.clone()).append(&x).build())
+            }
+            Topic::Dropped => {
+                self.notes.dropped_step = step;
+                None
+            }
         }
     }
 
-    /// Adds notes with the subject and the room's anonymity, for clients that were behind when the room was loaded.
-    pub fn note_room_state(&mut self) {
-        // Status codes: 104 (configuration changed), 172 (real JIDs are visible), 173 (only moderators see them).
-        let code = if self.config.shows_jids { 172 } else { 173 };
-        let message = Stanza::empty(Kind::Message);
-        let message = message.rewrite().type_attr("groupchat");
-        let x = user::x(None, &[104, code], None);
-        let announcement = message.from(self.jid.clone()).append(&x).build();
-        for stanza in self.subject.clone().into_iter().chain([announcement]) {
-            self.notes.now.step += 1;
-            self.notes.keep(Note {
-                step: self.notes.now.step,
-                joined_step: 0,
-                forms: Forms {
-                    with_jid: stanza.clone(),
-                    without_jid: stanza,
-                },
-                showed_jids: false,
-            });
+    /// After each checkpoint, forgets the stored steps that no client needs or can use any more. Returns the last dropped step if
+    /// a client would have needed it. Call this only together with a new step, which keeps the next load's steps higher.
+    pub fn forget_old_steps(&mut self) -> Option<u64> {
+        if !std::mem::take(&mut self.notes.has_new_checkpoint) || self.stored_steps.is_empty() {
+            return None;
         }
+        let known = self.step_known_to_all().min(self.notes.settled_step());
+        let dropped = self.notes.dropped_step;
+        self.stored_steps
+            .forget_up_to(&self.jid, known.max(dropped));
+        (dropped > known).then_some(dropped)
     }
 
     /// Records a frame that is about to be broadcast. Returns the position before it.
@@ -170,26 +225,29 @@ impl Room {
             self.notes.now.position = position;
             return before;
         }
-        let stanza = &frame.forms.with_jid;
-        // An available presence is recorded in its occupant. Departures, the room's own messages and subjects become notes. Other
-        // messages that are not archived, such as chat states, are never replayed.
-        let speaker = stanza.from().and_then(Jid::resource);
-        if stanza.kind() == Kind::Presence && !is_unavailable_presence(stanza) {
-            let key = speaker.and_then(nick::key).unwrap_or_default();
-            if let Some(occupant) = self.occupants.get_mut(&key) {
-                if occupant.joined_step == 0 {
-                    occupant.joined_step = step;
+        let Some(topic) = Topic::of(frame) else {
+            return before;
+        };
+        self.notes.newest_step = step;
+
+        // An available presence is recorded in its occupant. Everything else becomes a note.
+        match topic {
+            Topic::Nick(nick) if !is_unavailable_presence(&frame.forms.with_jid) => {
+                let key = nick::key(&nick).unwrap_or_default();
+                if let Some(occupant) = self.occupants.get_mut(&key) {
+                    if occupant.joined_step == 0 {
+                        occupant.joined_step = step;
+                    }
+                    occupant.presence_step = step;
+                    self.notes.keep_presence(step, key);
                 }
-                occupant.presence_step = step;
-                self.notes.keep_presence(step, key);
             }
-        } else if stanza.kind() == Kind::Presence || speaker.is_none() || is_subject(stanza) {
-            self.notes.keep(Note {
+            _ => self.notes.keep(Note {
                 step,
                 joined_step: frame.joined_step,
                 forms: frame.forms.clone(),
                 showed_jids: self.config.shows_jids,
-            });
+            }),
         }
         before
     }
@@ -209,7 +267,7 @@ impl Room {
         let has_rejoined = (own.clients.iter()).any(|c| c.handle.key == session && c.has_rejoined);
         let is_relevant = |note: &Note| {
             if !has_rejoined {
-                return note.joined_step <= since;
+                return note.joined_step <= since.max(FIRST_STEP);
             }
             // The others may have been told that this client had left, but the client itself must not be told so.
             let stanza = &note.forms.with_jid;
@@ -284,7 +342,7 @@ impl Room {
     }
 
     /// The step up to which every client has everything, or `u64::MAX` if all are up to date.
-    fn step_known_to_all(&self) -> u64 {
+    pub fn step_known_to_all(&self) -> u64 {
         let clients = self.occupants.clients();
         let steps = clients.map(|(_, client)| {
             let step = match client.delivery_state {
@@ -299,58 +357,5 @@ impl Room {
             }
         });
         steps.min().unwrap_or(u64::MAX)
-    }
-
-    /// An entry for the stored occupant list if some clients are not up to date, but none has missed a subject or a configuration
-    /// change. Eider 0.3 ignores it, because it has neither a nickname nor a role.
-    pub fn known_state_mark(&self) -> Option<RoomOccupant> {
-        let since = self.step_known_to_all();
-        let is_missed_state =
-            |note: &Note| note.step > since && note.forms.with_jid.kind() == Kind::Message;
-        if since == u64::MAX
-            || since < self.notes.dropped_step
-            || self.notes.entries.iter().any(is_missed_state)
-        {
-            return None;
-        }
-
-        Some(RoomOccupant {
-            jid: self.jid.as_str().to_owned(),
-            nick: String::new(),
-            role: String::new(),
-            presence: Bytes::new(),
-            sent_up_to: Position::default(),
-            knows_occupants: true,
-        })
-    }
-
-    pub fn is_known_state_mark(&self, stored: &RoomOccupant) -> bool {
-        stored.jid == self.jid.as_str()
-    }
-
-    /// The occupants whose departure some client has not received yet, to be stored with the room's current occupants. Each is
-    /// listed under its address in the room instead of its real JID. Loading the room finds no session with that address, and
-    /// therefore announces the departure again.
-    pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
-        let since = self.step_known_to_all();
-        let notes = self.notes.entries.iter().filter(|note| note.step > since);
-        let gone = notes.filter(|note| is_unavailable_presence(&note.forms.with_jid));
-        let gone = gone.filter_map(|note| note.forms.with_jid.from()?.to_full());
-        let gone: BTreeSet<FullJid> = gone.collect();
-        gone.into_iter().map(|address| departed(&address))
-    }
-}
-
-/// A stored occupant of whom only the address in the room is known. Loading the room reports it as gone.
-pub(crate) fn departed(address: &FullJid) -> RoomOccupant {
-    RoomOccupant {
-        jid: address.as_str().to_owned(),
-        nick: address.resource().to_owned(),
-        // Without a role, the room's option `presencebroadcast`, which selects the roles whose presence is broadcast, cannot hide
-        // the departure of somebody whom the clients have seen.
-        role: String::new(),
-        presence: Bytes::new(),
-        sent_up_to: Position::default(),
-        knows_occupants: true,
     }
 }

@@ -1,8 +1,11 @@
 //! Keeps occupants in their rooms when rooms or sessions move between cluster members, after a failure or for rebalancing.
 //!
 //! Each room and each session runs on one cluster member, its home. When either home changes, the session sends the room a
-//! report with its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room
-//! continues from there. The other occupants notice nothing. An occupant whose session does not report in time is removed.
+//! report with the last message and the last step that it received (`core/src/sessions/joined_rooms.rs`), and the room continues
+//! from there. The other occupants notice nothing. An occupant whose session does not report in time is removed.
+//!
+//! The room alone decides who is in it, and stores that before it announces it (`stored_occupants.rs`). A report can therefore
+//! only reattach a client that the room knows. Any other session is told that it is not in the room.
 //!
 //! The room keeps a `DeliveryState` for each client. A `Live` client gets each broadcast as it happens. An `Inactive` one
 //! (XEP-0352) gets the joins and leaves since its step later. One that is `Behind` has to catch up from its position and step: it
@@ -11,118 +14,83 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::slots::Slots;
+use eider_base::slots::{NOBODY, Slots};
 use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::stanza::{Kind, Stanza};
+use eider_xmpp::stanza::{IqType, Kind};
 use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
+use crate::delivery;
+use crate::federated_users::FederatedUsers;
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
-use crate::room::{Effect, Effects, Event, Incoming, Room};
+use crate::room::{Effect, Effects, Event, Room};
 use crate::service::{Rooms, Shared};
-use crate::stored_occupants::FederatedUsers;
 use crate::task::{Job, RoomState, Task, Work};
-use crate::{delivery, nick};
 
 /// How long an occupant stays in the room after its session's home has failed.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
 /// Timers for the grace period are combined within this interval, which extends the period by up to twice as much.
 const TIMER_SLACK: Duration = Duration::from_secs(1);
-/// For this long after a room is loaded on a new home, a session that it does not know can rejoin, because reports can be late.
-const REJOIN_WINDOW: Duration = Duration::from_secs(120);
 /// A room with this many queued reports is loaded without waiting for its turn at the database.
 const REPORTS_MAX: usize = 1_024;
+/// Maximum number of jobs that wait for a room that cannot be loaded. Reports are kept beyond it, because sessions limit them.
+const POSTPONED_MAX: usize = 10_000;
+/// How long a closing room tries to load, in order to answer the departures that have waited for it.
+const LAST_LOAD_TIMEOUT: Duration = Duration::from_secs(2);
+const LAST_LOAD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A session's report that it is the occupant `address`, and has received the room's archive up to `position`.
-pub(crate) struct SeatReport {
+pub struct SeatReport {
     pub session: Arc<SessionHandle>,
     pub address: Jid,
     pub position: i64,
+    /// The step up to which it has the other broadcasts. It knows none while a member of 0.4.0 remains.
+    pub step: Option<u64>,
 }
 
 impl Room {
-    /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
-    /// even if the room has no record of the occupant.
-    fn rejoin(
-        &mut self,
-        session: &Arc<SessionHandle>,
-        address: &Jid,
-        position: i64,
-        may_be_unknown: bool,
-    ) -> Effects {
-        let mut out = Effects::default();
-        if self.occupants.key_of(session.key).is_some() {
+    /// Gives a client the session that reports for it. If it has missed no message, it is left `Inactive` with the step from
+    /// which it must be woken.
+    pub(crate) fn reattach(&mut self, report: &SeatReport) -> Effects {
+        let (mut out, session) = (Effects::default(), &report.session);
+        let Some((previous, state)) = self.occupants.reattach(session) else {
+            out.send(session, not_joined_presence(Some(&report.address)));
             return out;
-        }
-        let nick = address.resource().unwrap_or_default();
-        let key = nick::key(nick).unwrap_or_default();
+        };
         // An occupant's contact policy is not checked while it has no session, so have all checked before the next stanza.
         self.policies_checked = None;
-        // Put the new session in the place of the client with the same full JID. The result is that client's delivery state, or
-        // `None` if the room has no record of it.
-        let previous_state = self.occupants.replace(&key, session);
-        if previous_state.is_none()
-            && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
-        {
-            out.send(session, not_joined_presence(Some(address)));
-            return out;
-        }
-        // The report has only the position. The step up to which the client has everything comes from the room's own record.
-        let live = self.live_position();
-        let step = match previous_state {
-            Some(
-                DeliveryState::Inactive(step) | DeliveryState::Behind(ReadPosition { step, .. }),
-            ) => step,
-            Some(DeliveryState::Live) | None => live.step,
-        };
-        // Broadcasts that were in transit to the previous home may be lost. Go back to the *settled* step, which is so old that
-        // everything before it has arrived. Duplicates of the later broadcasts are harmless.
-        let step = step.min(self.notes.settled_step());
-        // Missed messages are sent at once. Missed joins and leaves wait while the client is inactive (XEP-0352).
-        if position < live.position || (step < live.step && session.is_awake()) {
-            let read_position = ReadPosition { position, step };
-            self.set_delivery_state(session.key, DeliveryState::Behind(read_position));
-            out.0.push(Effect::Read(session.clone(), read_position));
-        } else if step < live.step {
-            self.set_delivery_state(session.key, DeliveryState::Inactive(step));
-        } else {
-            self.set_delivery_state(session.key, DeliveryState::Live);
-        }
-        out
-    }
 
-    /// Admits a session of which the room has no record: it joined just before the room's home failed, or its grace period has
-    /// expired. Returns false if its nickname is taken or it may no longer join.
-    fn admit_unknown(
-        &mut self,
-        session: &Arc<SessionHandle>,
-        address: &Jid,
-        key: &str,
-        out: &mut Effects,
-    ) -> bool {
-        let is_taken = (self.occupants.get(key)).is_some_and(|other| other.account != session.bare);
-        // `true`: a former occupant need not give the room's password again.
-        if is_taken || self.access().enter(&session.bare, true).is_err() {
-            return false;
-        }
-        let presence = Stanza::empty(Kind::Presence);
-        let input = Incoming {
-            from: session.clone(),
-            stanza: presence.addressed(&session.full, address),
+        let live = self.live_position();
+        let sent_step = match state {
+            DeliveryState::Inactive(step) | DeliveryState::Behind(ReadPosition { step, .. }) => {
+                step
+            }
+            DeliveryState::Live => live.step,
         };
-        // The role that a moderator had given to this user, if the room has kept one.
-        let role = self.take_granted(&session.bare);
-        self.add_client(&input, address.resource().unwrap_or_default(), key, role);
-        // The client already has this session. The call only sets its `has_rejoined`.
-        self.occupants.replace(key, session);
-        if let Some(role) = self.occupants.get(key).map(|other| other.role) {
-            self.announce_presence(key, role, None, out);
-        }
-        true
+        let is_placeholder = previous.mailbox.home() == Some(NOBODY);
+        let step = match report.step {
+            Some(step) => step,
+            None if is_placeholder => sent_step,
+            // Broadcasts that were in transit to the previous home may be lost.
+            None => sent_step.min(self.notes.assumed_step()),
+        };
+
+        let position = report.position;
+        let state = if position < live.position {
+            let read_position = ReadPosition { position, step };
+            out.0.push(Effect::Read(session.clone(), read_position));
+            DeliveryState::Behind(read_position)
+        } else if step < self.notes.newest_step {
+            DeliveryState::Inactive(step)
+        } else {
+            DeliveryState::Live
+        };
+        self.set_delivery_state(session.key, state);
+        out
     }
 }
 
@@ -173,76 +141,110 @@ impl Task {
         }
     }
 
-    /// Keeps a report until the room can be loaded. If it were queued again, the session's next stanza could overtake it, and
-    /// would be refused as coming from outside the room.
-    pub(crate) fn postpone_report(&mut self, report: SeatReport) {
-        if self.postponed_reports.is_empty() {
+    /// Whether a job must wait for a room that cannot be loaded, because no error could tell its sender to repeat it: a report, a
+    /// departure, or the response to a forwarded request.
+    pub(crate) fn must_postpone(&self, work: &Work) -> bool {
+        match work {
+            Work::Rejoin(report) => !report.address.is_bare(),
+            Work::Event(Event::Received(input, _)) => {
+                let is_response = input.stanza.kind() == Kind::Iq
+                    && matches!(input.stanza.iq_type(), Ok(IqType::Result | IqType::Error));
+                (is_response || work.leaver().is_some()) && self.postponed.len() < POSTPONED_MAX
+            }
+            _ => false,
+        }
+    }
+
+    /// Keeps a job until the room can be loaded. If it were queued again, the session's next stanza could overtake it. Only the
+    /// sender of a departure goes on waiting, so that its session does not move before the answer.
+    pub(crate) fn postpone(&mut self, mut job: Job) {
+        if self.postponed.is_empty() {
             self.retry_later(Work::RetryLoad);
         }
-        self.postponed_reports.push(report);
+        if let Some(done) = job.done.take_if(|_| job.work.leaver().is_none()) {
+            let _ = done.send(Ok(None));
+        }
+        self.postponed.push(job);
     }
 
-    /// Carries out the effects of loading the room, and handles the reports that have waited for it.
-    pub(crate) async fn finish_loading(&mut self, effects: Effects) {
-        self.run_all_effects(effects, &mut None).await;
-
-        for report in std::mem::take(&mut self.postponed_reports) {
-            let effects = self
-                .rejoin(&report.session, &report.address, report.position)
-                .await;
+    /// Carries out the effects of loading the room, and handles the jobs that have waited for it.
+    pub(crate) fn finish_loading(&mut self, effects: Effects) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
             self.run_all_effects(effects, &mut None).await;
+            for job in std::mem::take(&mut self.postponed) {
+                self.handle_job(job).await;
+            }
+        })
+    }
+
+    /// Tries to handle the postponed jobs before the room closes. Sessions repeat only their reports at its next home.
+    pub(crate) async fn finish_postponed(&mut self) {
+        let began = Instant::now();
+        let is_report = |job: &Job| matches!(job.work, Work::Rejoin(_));
+        while !self.postponed.iter().all(is_report) && began.elapsed() < LAST_LOAD_TIMEOUT {
+            match self.load(None).await {
+                Ok(effects) => self.finish_loading(effects).await,
+                Err(_) => sleep(LAST_LOAD_INTERVAL).await,
+            }
         }
     }
 
-    /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one. A
-    /// subscriber's session reports the room's bare address.
-    pub(crate) async fn rejoin(
-        &mut self,
-        session: &Arc<SessionHandle>,
-        address: &Jid,
-        position: i64,
-    ) -> Effects {
+    /// Handles a session's report that it is in the room. A subscriber's session reports the room's bare address.
+    pub(crate) async fn rejoin(&mut self, report: SeatReport) -> Effects {
+        let session = &report.session;
         // As at a join, record whether broadcasts must be checked against this client's block list.
         delivery::note_blocks(&self.shared.cache, session).await;
-        if address.is_bare() {
-            self.add_follower(session, position);
+        if report.address.is_bare() {
+            self.add_follower(session, report.position);
             return Effects::default();
         }
-        if self.is_outdated(session, address) {
+        if self.is_outdated(session) {
             return Effects::default();
         }
-        // The report can change the occupant list, so schedule a write of it.
-        self.schedule_store();
-        // After the window, an unknown session is one that was removed from the room while it had no home.
-        let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW
-            && self
-                .shared
-                .check_ban_lists(&session.bare, self.jid.domain())
-                .is_ok();
         let Some(room) = self.room() else {
             let mut out = Effects::default();
-            out.send(session, not_joined_presence(Some(address)));
+            out.send(session, not_joined_presence(Some(&report.address)));
             return out;
         };
-        room.rejoin(session, address, position, may_be_unknown)
+
+        let out = room.reattach(&report);
+        // The session may have missed the confirmation of a new nickname.
+        let occupant = room.occupants().of(session.key);
+        if occupant.is_some_and(|occupant| occupant.jid.as_str() != report.address.as_str()) {
+            self.update_seat(session);
+        }
+        // Missed joins and leaves wait while the client is inactive (XEP-0352).
+        if out.0.is_empty() && session.is_awake() {
+            return self.wake(session).await;
+        }
+        out
     }
 
-    /// Whether a newer home has already reported for this client. A report from an older home can arrive after that.
-    fn is_outdated(&self, session: &SessionHandle, address: &Jid) -> bool {
+    /// Whether the room already has this session, or one of the same client from a newer home. A report from an older home can
+    /// arrive after that.
+    fn is_outdated(&self, session: &SessionHandle) -> bool {
         let RoomState::Room(room) = &self.state else {
+            return false;
+        };
+        let Some((_, client)) = room.occupants().with_jid(&session.full) else {
             return false;
         };
         // The epoch is the revision of the slot table at which a session's home opened its slot. A newer home has a higher one.
         let epoch = |session: &SessionHandle| self.shared.sessions.epoch(session);
-        let key = address.resource().and_then(nick::key).unwrap_or_default();
-        let clients = room
-            .occupants()
-            .get(&key)
-            .into_iter()
-            .flat_map(|occupant| &occupant.clients);
-        let clients = clients.map(|client| &client.handle);
-        let mut with_same_jid = clients.filter(|other| other.full == session.full);
-        with_same_jid.any(|other| !other.ended().is_cancelled() && epoch(other) > epoch(session))
+        let known = &client.handle;
+        known.key == session.key || (!known.ended().is_cancelled() && epoch(known) > epoch(session))
+    }
+
+    /// Records a session's seat at its home, if it is an occupant. The seat lets it rejoin after a move or a failover.
+    pub(crate) fn update_seat(&self, client: &SessionHandle) {
+        if let RoomState::Room(room) = &self.state
+            && let Some(occupant) = room.occupants().of(client.key)
+        {
+            let position = room.position_of(client.key);
+            self.shared
+                .sessions
+                .seat(client, &occupant.jid.to_jid(), position);
+        }
     }
 
     /// Whether a session has rejoined after its home or the room's changed. Such a client has missed no messages.
@@ -268,7 +270,20 @@ impl Task {
             let since = handle.mailbox.lost_since();
             since.is_some_and(|since| since.elapsed() >= GRACE_PERIOD)
         };
-        let absent: Vec<_> = handles.filter(is_absent).cloned().collect();
+        let mut absent: Vec<_> = handles.filter(is_absent).cloned().collect();
+
+        // A session cannot report while its account has no home, which a failing database can delay.
+        let (count, peers) = (absent.len(), &self.shared.sessions.peers);
+        if let Some(view) = peers.views().map(|views| views.borrow().clone()) {
+            absent.retain(|handle| {
+                view.runs
+                    .contains(&view.home(peers.slot(handle.bare.as_str())))
+            });
+        }
+        if absent.len() < count {
+            self.await_absent();
+        }
+
         let left = absent
             .into_iter()
             .map(|handle| self.apply(Event::Lost(handle)).0);
@@ -304,9 +319,20 @@ impl Shared {
 
 impl Rooms {
     /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
-    pub async fn report_rejoin(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
+    pub async fn report_rejoin(
+        &self,
+        session: Arc<SessionHandle>,
+        address: Jid,
+        position: i64,
+        step: Option<u64>,
+    ) {
         let room = address.bare();
-        let work = Work::Rejoin(session, address, position);
+        let work = Work::Rejoin(SeatReport {
+            session,
+            address,
+            position,
+            step,
+        });
         self.0.enqueue(&room, Job { work, done: None }).await;
     }
 

@@ -30,15 +30,16 @@ use crate::blocking::Parties;
 use crate::change::{Change, Update};
 use crate::config::RoomConfig;
 use crate::contact_policies::PolicyCheck;
+use crate::forwarded_requests::ForwardedRequests;
 use crate::granted_roles::GrantedRoles;
 use crate::history::{History, delayed};
-use crate::iq::ForwardedRequests;
 use crate::message::RecentPrivate;
 use crate::moderation::Retraction;
 use crate::occupant::{Client, Forms, Occupant, Occupants};
 use crate::push::Wakeable;
 use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
+use crate::stored_steps::StoredSteps;
 use crate::subscriptions::followers::Publication;
 
 /// A stanza from a client to the room or to one of its occupants. Both `from` and `to` are set.
@@ -122,6 +123,8 @@ pub enum Effect {
     Show(Arc<SessionHandle>, Stanza),
     /// Sends a stanza to one client.
     Send(Arc<SessionHandle>, Stanza),
+    /// Sends the response to a forwarded request. Its session may have moved to another cluster member since it asked.
+    Respond(Arc<SessionHandle>, Stanza),
     /// Broadcasts to all occupants.
     Broadcast(Frame),
     /// Sends a client what it has missed since this position.
@@ -150,6 +153,15 @@ pub enum Effect {
     Publish(Box<Publication>),
     /// Reports changed subscriptions to the sessions of these accounts, and then sends the reply, if any.
     Subscribed(Vec<BareJid>, Option<(Arc<SessionHandle>, Stanza)>),
+}
+
+impl Effect {
+    pub fn frame(&self) -> Option<&Frame> {
+        match self {
+            Effect::Broadcast(frame) => Some(frame),
+            _ => None,
+        }
+    }
 }
 
 /// The effects of one event, in order.
@@ -271,6 +283,7 @@ pub struct Room {
     pub(crate) history: History,
     /// The recent broadcasts that are not archived, kept for clients that catch up.
     pub(crate) notes: Notes,
+    pub(crate) stored_steps: StoredSteps,
     /// The message that set the subject, with its delay.
     pub(crate) subject: Option<Stanza>,
     pub(crate) created_at: Timestamp,
@@ -318,6 +331,7 @@ impl Room {
             granted: GrantedRoles::default(),
             history: History::default(),
             notes: Notes::from(last.0),
+            stored_steps: StoredSteps::default(),
             subject,
             created_at: record.created_at,
             is_new: false,
@@ -390,7 +404,6 @@ impl Room {
             self.granted.drop_if_expired(now);
             self.occupants.clear_cached_presences();
             self.limiter.forget_messages();
-            // A session that rejoins after a failover is resent the notes since the older of the last two checkpoints.
             self.notes.checkpoint();
         }
         out

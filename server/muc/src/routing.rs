@@ -6,12 +6,14 @@
 //! to. `peers.remote_slot` makes the same decision without keeping a guard.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use eider_base::errors::unconfirmed;
 use eider_core::messages::writer::Stored;
 use eider_core::peers::{handled, messages};
 use eider_core::presence::{InvitableRoom, RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::joined_rooms::Seat;
 use eider_storage::AccountId;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -19,11 +21,17 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::delivery;
 use crate::room::{Event, Incoming};
 use crate::service::{Rooms, Shared};
 use crate::task::{Job, Work};
+
+/// How long a session in a cluster waits for a room to handle its departure or new nickname: longer than a failover.
+const SEAT_CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long it waits for a room on its own member to store other presence, which a crash would otherwise lose with both.
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Rooms {
     /// Queues a presence for a room that runs on this server. The receiver completes when the room has handled it.
@@ -108,29 +116,42 @@ impl RoomPresence for WeakRooms {
                 return;
             };
             let (sessions, is_join) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
+            let seat = from.with_seats(|seats| seats.get(to.bare_str()));
+            // A session must not move before the answer to a departure or a new nickname, which nothing would replay. It waits
+            // only briefly for other presence, so that the effects normally come before those of its next stanza.
+            let changes_seat =
+                |seat: &Seat| seat.address != *to || delivery::is_unavailable_presence(&stanza);
+            let is_seat_change = seat.as_ref().is_some_and(changes_seat);
             match sessions.peers.enter(to) {
                 Ok(slot_guard) => {
                     let answer = rooms.presence_locally(from, stanza).await;
                     drop(slot_guard);
                     if is_join {
                         let _ = answer.await;
+                    } else if is_seat_change {
+                        let _ = timeout(SEAT_CHANGE_TIMEOUT, answer).await;
+                    } else if seat.is_some() {
+                        let _ = timeout(UPDATE_TIMEOUT, answer).await;
                     }
                 }
-                // The room is on another member, or earlier peer messages to its slot must not be overtaken. A join waits for the
-                // answer, and gets an error if none comes. For other presence, `handled` waits only briefly, so that its effects
-                // normally come before those of the sender's next stanza.
+                // The room is on another member, or earlier peer messages to its slot must not be overtaken. A join gets an error
+                // if no answer comes.
                 Err(slot) => {
                     let peer_message = messages::SessionStanza {
                         who: sessions.describe(from),
                         stanza,
                     };
                     let answer = sessions.peers.ask(slot, &peer_message);
-                    if !is_join {
+                    if is_join {
+                        if answer.get().await.is_none()
+                            && let Some(error) = error_reply(&peer_message.stanza, &unconfirmed())
+                        {
+                            delivery::answer(from, error);
+                        }
+                    } else if is_seat_change {
+                        let _ = timeout(SEAT_CHANGE_TIMEOUT, answer.get()).await;
+                    } else {
                         handled([answer]).await;
-                    } else if answer.get().await.is_none()
-                        && let Some(error) = error_reply(&peer_message.stanza, &unconfirmed())
-                    {
-                        delivery::answer(from, error);
                     }
                 }
             }

@@ -43,7 +43,6 @@ use crate::config::RoomConfig;
 use crate::database_turns::DatabaseTurns;
 use crate::nick_lookups::NickLookups;
 use crate::rate_limit::RateLimiter;
-use crate::recent_occupants::RecentOccupants;
 use crate::room::{AccountRequest, Event, HostLimits, Ids, Incoming};
 use crate::task::{Job, Task, Work};
 use crate::{Follow, abandoned_rooms, delivery, mentions};
@@ -99,8 +98,6 @@ pub struct Shared {
     rooms: Mutex<HashMap<BareJid, Running, RandomState>>,
     /// Limits how fast each account creates rooms.
     pub(crate) limiter: Mutex<RateLimiter>,
-    /// Recent joins and leaves in other cluster members' rooms, in case this member has to take those rooms over.
-    pub(crate) recent: Mutex<RecentOccupants>,
     /// Limits how many rooms use the database at once for background work.
     pub(crate) turns: DatabaseTurns,
     pub(crate) nick_lookups: Mutex<NickLookups>,
@@ -159,7 +156,6 @@ impl Rooms {
             routes: OnceLock::new(),
             rooms: Mutex::default(),
             limiter: Mutex::default(),
-            recent: Mutex::default(),
             turns: DatabaseTurns::default(),
             nick_lookups: Mutex::default(),
             tasks: TaskTracker::new(),
@@ -317,11 +313,6 @@ impl Rooms {
             ..Info::default()
         };
         Ok(Some(info.to_element()))
-    }
-
-    /// Reports the size of the tables that all rooms share.
-    pub fn measure(&self, metrics: &Metrics) {
-        self.0.recent.lock().measure(metrics);
     }
 }
 

@@ -1,223 +1,255 @@
-//! Stores the occupants whose connections can survive a crash of the server that runs the room. On a single server these are the
-//! *federated users*, those of remote servers and components; in a cluster, all occupants. A federated client does not notice the
-//! crash, so the room must tell it afterwards that it is no longer an occupant.
+//! Stores each change of the occupants before the room announces it, so that a crash undoes nothing that a client was told.
 //!
-//! The stored list also holds the *granted roles*: those that differ from the role that the user's affiliation gives. The whole
-//! list is rewritten each time, so joins and leaves only schedule a write (`StoreSchedule`). The room's `Task` waits for that
-//! schedule between its jobs, and then calls `store_occupants`.
-//!
-//! This file also removes federated users who have missed a stanza, so that they do not keep an incomplete view of the room.
+//! The stored list has one row for each client whose connection can survive a crash of this server: in a cluster all, and on a
+//! single server the federated users. It also has the granted roles (`granted_roles.rs`), and in a cluster the steps of the recent
+//! broadcasts (`stored_steps.rs`). The room waits for each write, which has only the rows that have changed.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use eider_base::fault::Pause;
-use eider_base::slots::Slots;
-use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
+use eider_storage::{AccountId, Error, RoomOccupant};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::stanza::{Kind, Stanza};
-use tokio::time::sleep;
+use eider_xmpp::stanza::Kind;
+use tokio::time::{Instant, sleep};
 
 use crate::database_turns::Turn;
-use crate::delivery;
-use crate::read_position::DeliveryState;
-use crate::room::{Effects, Event};
-use crate::task::{Job, RoomState, Task, Work};
+use crate::room::{Effect, Effects, Room};
+use crate::stored_steps::{Topic, is_step_row};
+use crate::task::{RoomState, Task};
 use crate::unloading::StoredOccupants;
 
-/// Joins and leaves within this time are stored in one commit.
-const STORE_DELAY: Duration = Duration::from_secs(2);
-/// Additional delay per client, because the room waits while the whole list is written.
-const STORE_DELAY_PER_CLIENT: Duration = Duration::from_millis(4);
-/// The longest delay before the room queues for the database. It must stay below the minute for which another cluster member
-/// remembers the room's joins and leaves (`recent_occupants.rs`).
-const STORE_DELAY_MAX: Duration = Duration::from_secs(30);
+/// How long an announcement waits for a database that fails. The room then goes on, so that people can still come and go.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The time between two attempts to store the whole list after that.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
-/// When the occupant list is stored next.
-pub(crate) enum StoreSchedule {
-    /// The stored list is up to date.
-    Done,
-    /// After a delay, when it is this room's turn at the database (see `database_turns.rs`).
-    Later(Pin<Box<dyn Future<Output = Turn> + Send + Sync>>),
-    /// Before the next job.
-    Now,
+/// Whether the stored list matches the room.
+pub(crate) enum StoredList {
+    Current,
+    /// It must be written whole before the next announcement or job.
+    Stale,
+    /// The database has failed. The list is written whole after a delay, when it is this room's turn (`database_turns.rs`).
+    Failed(Pin<Box<dyn Future<Output = Turn> + Send + Sync>>),
 }
 
-impl StoreSchedule {
-    /// Waits until the list must be stored. Returns the permit to use the database, or `None` for `Now`, which does not queue for
-    /// one. Dropping this future keeps the room's place in the queue.
+impl StoredList {
+    /// Waits until the whole list must be written. Dropping this future keeps the room's place in the queue.
     pub(crate) async fn due(&mut self) -> Turn {
         match self {
-            StoreSchedule::Done => std::future::pending().await,
-            StoreSchedule::Later(turn) => turn.await,
-            StoreSchedule::Now => None,
+            StoredList::Current => std::future::pending().await,
+            StoredList::Stale => None,
+            StoredList::Failed(turn) => turn.await,
         }
     }
 
-    pub(crate) fn is_done(&self) -> bool {
-        matches!(self, StoreSchedule::Done)
+    pub(crate) fn is_current(&self) -> bool {
+        matches!(self, StoredList::Current)
     }
 }
 
-/// A selection of federated users or users of components.
-pub enum FederatedUsers {
-    /// The user with this JID.
-    One(Jid),
-    /// All users whose domains belong to these slots of the cluster.
-    In(Arc<Slots>),
+enum Write {
+    Whole(Vec<RoomOccupant>),
+    Changes(Vec<RoomOccupant>, Vec<String>),
+}
+
+impl Effect {
+    /// The client to which this sends a presence. Each change of a client's row is announced to it in that way.
+    fn presence_recipient(&self) -> Option<&Arc<SessionHandle>> {
+        match self {
+            Effect::Answer(to, stanza) | Effect::Send(to, stanza) => {
+                (stanza.kind() == Kind::Presence && !stanza.is_error()).then_some(to)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Room {
+    /// Records the steps that the broadcasts among these effects will have, and returns their rows. `queued` are carried out
+    /// before them.
+    fn plan_steps(&mut self, effects: &Effects, queued: &VecDeque<Effect>) -> Vec<RoomOccupant> {
+        let frames = effects.0.iter().filter_map(Effect::frame);
+        let mut topics = frames
+            .zip(1..)
+            .filter_map(|(frame, n)| Some((Topic::of(frame)?, n)))
+            .peekable();
+        let mut planned = BTreeMap::new();
+        if topics.peek().is_some() {
+            let ahead = queued.iter().filter_map(Effect::frame).count() as u64;
+            let before = self.live_position().step + ahead;
+            planned.extend(topics.map(|(topic, number)| (topic, before + number)));
+        }
+
+        if self.occupants.is_empty() {
+            self.stored_steps.forget_up_to(&self.jid, u64::MAX);
+            return Vec::new();
+        }
+        if !planned.is_empty() {
+            planned.extend(self.forget_old_steps().map(|step| (Topic::Dropped, step)));
+        }
+        let mut rows = Vec::new();
+        for (topic, step) in planned {
+            rows.push(topic.row(&self.jid, step));
+            self.stored_steps.set(topic, step);
+        }
+        rows
+    }
 }
 
 impl Task {
-    /// Whether a client belongs to a remote server or a component.
-    pub(crate) fn is_federated(&self, client: &SessionHandle) -> bool {
-        client.account.is_none() && self.shared.remote_domains.has(&client.full)
+    /// The form in which a row is stored while the room is loaded, or `None` if it has no use after a crash. Federated users are
+    /// stored without presence, so that the next load removes them: it is unknown what they have received.
+    fn row_for_crash(&self, mut row: RoomOccupant) -> Option<RoomOccupant> {
+        let is_in_cluster = self.shared.sessions.peers.is_member();
+        if is_step_row(&self.jid, &row) {
+            return is_in_cluster.then_some(row);
+        }
+
+        let is_granted_role = row.nick.is_empty();
+        let is_federated = |jid: Jid| self.shared.remote_domains.has(&jid);
+        if row.jid.parse().is_ok_and(is_federated) {
+            row.presence.clear();
+            return Some(row);
+        }
+        (is_in_cluster || is_granted_role).then_some(row)
     }
 
-    /// Whether a client must be in the stored occupant list, because it can survive a crash of this server.
-    pub(crate) fn must_be_stored(&self, client: &SessionHandle) -> bool {
-        self.shared.sessions.peers.is_member() || self.is_federated(client)
+    pub(crate) fn rows_for_crash(&self, rows: &[RoomOccupant]) -> Vec<RoomOccupant> {
+        let rows = rows.iter().cloned();
+        rows.filter_map(|row| self.row_for_crash(row)).collect()
     }
 
-    /// Records at the session's home that it has joined as the occupant `address`, when the room's archive ended at `position`.
-    /// This seat lets the session rejoin the room after a failover.
-    pub(crate) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
-        self.shared.sessions.seat(client, address, position);
-    }
-
-    /// Schedules a write of the occupant list.
-    pub(crate) fn schedule_store(&mut self) {
-        if !self.store_schedule.is_done() {
+    /// Stores what these effects are about to announce, and then gives the sessions concerned their seats. `queued` are carried
+    /// out before the effects.
+    pub(crate) async fn store_announced(&mut self, effects: &Effects, queued: &VecDeque<Effect>) {
+        let Some(room) = self.room().filter(|room| !room.is_destroyed()) else {
+            return;
+        };
+        let steps = room.plan_steps(effects, queued);
+        let clients = effects.0.iter().filter_map(Effect::presence_recipient);
+        let clients: BTreeMap<u64, _> = clients.map(|client| (client.key, client)).collect();
+        if steps.is_empty() && clients.is_empty() {
             return;
         }
-        let clients = self
-            .room()
-            .map_or(0, |room| room.occupants().clients_len() as u32);
-        let delay = sleep(STORE_DELAY_MAX.min(STORE_DELAY + STORE_DELAY_PER_CLIENT * clients));
-        let turn = self.shared.turns.storing.turn();
-        self.store_schedule = StoreSchedule::Later(Box::pin(async move {
+
+        if let Some((id, write)) = self.next_write(steps, clients.keys().copied()) {
+            Box::pin(self.write_before_announcing(id, write)).await;
+        }
+        for client in clients.values() {
+            self.update_seat(client);
+        }
+    }
+
+    /// The write that brings the stored list up to date, given the new steps and the sessions whose rows may have changed.
+    fn next_write(
+        &mut self,
+        mut rows: Vec<RoomOccupant>,
+        sessions: impl Iterator<Item = u64>,
+    ) -> Option<(AccountId, Write)> {
+        let room = self.room()?;
+        let mut removed = room.stored_steps.take_obsolete();
+        let departed = room.occupants.take_departed();
+        rows.extend(sessions.filter_map(|session| StoredOccupants::client(room, session)));
+        let (id, roles) = (room.id(), room.granted());
+        match self.stored_list {
+            StoredList::Current => {}
+            StoredList::Stale => return self.whole_list(),
+            StoredList::Failed(_) => return None,
+        }
+
+        let is_in_cluster = self.shared.sessions.peers.is_member();
+        if !is_in_cluster {
+            removed.clear();
+        }
+        let is_stored = |jid: &&Jid| is_in_cluster || self.shared.remote_domains.has(jid);
+        removed.extend(departed.iter().filter(is_stored).map(Jid::to_string));
+        if roles != self.stored_roles {
+            let before = std::mem::replace(&mut self.stored_roles, roles);
+            removed.extend(before.into_iter().map(|role| role.jid));
+            rows.extend_from_slice(&self.stored_roles);
+        }
+
+        let rows = self.rows_for_crash(&rows);
+        let written: foldhash::HashSet<&String> = rows.iter().map(|row| &row.jid).collect();
+        removed.retain(|jid| !written.contains(jid));
+        (!rows.is_empty() || !removed.is_empty()).then_some((id, Write::Changes(rows, removed)))
+    }
+
+    fn whole_list(&mut self) -> Option<(AccountId, Write)> {
+        self.stored_list = StoredList::Current;
+        let RoomState::Room(room) = &self.state else {
+            return None;
+        };
+        self.stored_roles = room.granted();
+        let list = StoredOccupants::of(room, room.live_position());
+        Some((
+            list.room,
+            Write::Whole(self.rows_for_crash(&list.occupants)),
+        ))
+    }
+
+    async fn write_occupants(&self, room: AccountId, write: &Write) -> Result<(), Error> {
+        Pause::RoomStore.sleep().await;
+        Pause::RoomStoreFails.fail()?;
+        let storage = &self.shared.storage;
+        match write {
+            Write::Whole(rows) => storage.room_occupants_set(room, rows).await,
+            Write::Changes(rows, removed) => {
+                storage.room_occupants_change(room, rows, removed).await
+            }
+        }
+    }
+
+    async fn write_before_announcing(&mut self, room: AccountId, write: Write) {
+        let began = Instant::now();
+        while let Err(error) = self.write_occupants(room, &write).await {
+            // A member that was declared dead must announce nothing, and is about to exit.
+            let must_wait = error.is_transient() || matches!(error, Error::Fenced);
+            if !must_wait || began.elapsed() >= ANNOUNCEMENT_TIMEOUT {
+                return self.repair_later(&error);
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Writes the whole list, when [`StoredList::due`] asks for it.
+    pub(crate) async fn store_occupants(&mut self) {
+        let has_failed = matches!(self.stored_list, StoredList::Failed(_));
+        let Some((room, write)) = self.whole_list() else {
+            return;
+        };
+        if !has_failed {
+            self.write_before_announcing(room, write).await;
+        } else if let Err(error) = self.write_occupants(room, &write).await {
+            self.repair_later(&error);
+        }
+    }
+
+    fn repair_later(&mut self, error: &Error) {
+        tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
+        let (delay, turn) = (sleep(REPAIR_INTERVAL), self.shared.turns.storing.turn());
+        self.stored_list = StoredList::Failed(Box::pin(async move {
             delay.await;
             turn.await
         }));
     }
 
-    /// Schedules a write if the granted roles differ from those that were last stored. `at_once` is for explicit changes, as
-    /// opposed to joins and leaves.
-    pub(crate) fn roles_changed(&mut self, at_once: bool) {
-        if !matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
-            return;
-        }
-        if at_once {
-            self.store_schedule = StoreSchedule::Now;
-        } else {
-            self.schedule_store();
+    /// Has the list written again, unless a write is due anyway.
+    pub(crate) fn mark_list_stale(&mut self) {
+        if self.stored_list.is_current() {
+            self.stored_list = StoredList::Stale;
         }
     }
 
-    /// Stores the occupant list. Federated users are stored without presence, so that loading the room removes them: after a
-    /// crash, it is unknown what they have received.
-    pub(crate) async fn store_occupants(&mut self) {
-        self.store_schedule = StoreSchedule::Done;
-        let RoomState::Room(room) = &self.state else {
-            return;
-        };
-        let clients = room.occupants().clients().map(|(_, client)| &client.handle);
-        let mut to_store = Vec::new();
-        // `StoredOccupants::clients` builds one entry for each client, in the same order as `clients`. `live_position` is the
-        // position of a client that has been sent all of the room's broadcasts.
-        for (mut entry, client) in StoredOccupants::clients(room, room.live_position()).zip(clients)
-        {
-            if self.is_federated(client) {
-                entry.presence = Bytes::new();
-            }
-            to_store.extend(self.must_be_stored(client).then_some(entry));
+    /// Has the list written again if the granted roles have changed without an announcement, as when they expire.
+    pub(crate) fn check_stored_roles(&mut self) {
+        if matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
+            self.mark_list_stale();
         }
-        // A granted role is stored as an additional entry, with a bare JID and no nickname.
-        self.stored_roles = room.granted();
-        to_store.extend_from_slice(&self.stored_roles);
-        let storage = &self.shared.storage;
-        Pause::RoomStore.sleep().await;
-        let stored = match Pause::RoomStoreFails.fail() {
-            Ok(()) => storage.room_occupants_set(room.id(), &to_store).await,
-            failure => failure,
-        };
-        if let Err(error) = stored {
-            tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
-            self.schedule_store();
-        }
-    }
-
-    /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full. A presence for the client
-    /// may mean that it has joined or left, so this method and `send` then schedule a write of the list.
-    pub(crate) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
-            self.schedule_store();
-        }
-        if !delivery::answer(to, stanza) {
-            self.remove_if_federated(to);
-        }
-    }
-
-    /// Sends a stanza to one client.
-    pub(crate) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
-            self.schedule_store();
-        }
-        if let Err(refused) = delivery::send(to, stanza) {
-            self.handle_refusal(to, refused);
-        }
-    }
-
-    /// Removes these federated users from the room, because stanzas for them may have been lost. Each removal happens in a later
-    /// job, so there are no effects for the caller to carry out.
-    pub(crate) fn remove_federated_users(&mut self, selected: &FederatedUsers) -> Effects {
-        let peers = self.shared.sessions.peers.clone();
-        let is_selected = |client: &Jid| match selected {
-            FederatedUsers::One(jid) => client == jid,
-            FederatedUsers::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
-        };
-        let clients = self
-            .room()
-            .into_iter()
-            .flat_map(|room| room.occupants().clients());
-        let selected = clients.filter(|(_, one)| is_selected(&one.handle.full));
-        for client in selected
-            .map(|(_, one)| one.handle.clone())
-            .collect::<Vec<_>>()
-        {
-            self.remove_if_federated(&client);
-        }
-        Effects::default()
-    }
-
-    /// Removes a federated user who has missed a stanza that cannot be resent. The user must be told, so a background task waits
-    /// until the mailbox is half empty, and only then queues `Event::Lost`, which makes the room remove the client.
-    pub(crate) fn remove_if_federated(&mut self, client: &Arc<SessionHandle>) {
-        let is_federated = self.is_federated(client);
-        let Some(room) = self.room().filter(|_| is_federated) else {
-            return;
-        };
-        // Continue only for a client that still gets broadcasts, either at once (`Live`) or deferred while it is inactive.
-        if !matches!(
-            room.delivery_state(client.key),
-            Some(DeliveryState::Live | DeliveryState::Inactive(_))
-        ) {
-            return;
-        }
-        // `Behind` normally marks a client that is catching up. Here it stops further broadcasts to the client, and prevents a
-        // second removal.
-        room.set_delivery_state(client.key, DeliveryState::Behind(room.live_position()));
-        let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
-        tasks::spawn(async move {
-            let has_space = shared
-                .closing
-                .run_until_cancelled(client.mailbox.half_empty());
-            if has_space.await.is_some() {
-                let work = Work::Event(Event::Lost(client));
-                shared.enqueue(&jid, Job { work, done: None }).await;
-            }
-        });
     }
 }

@@ -38,13 +38,14 @@ use crate::catch_up::MissedPage;
 use crate::database_turns::Turn;
 use crate::delivery;
 use crate::duplicates::{ArchivedDigests, SenderKey, sender_key};
+use crate::federated_users::FederatedUsers;
 use crate::moderation::Redaction;
 use crate::notifications::Post;
 use crate::read_position::ReadPosition;
 use crate::rejoin::SeatReport;
 use crate::room::{Effects, Event, Incoming, Room};
 use crate::service::Shared;
-use crate::stored_occupants::{FederatedUsers, StoreSchedule};
+use crate::stored_occupants::StoredList;
 use crate::subscriptions::followers::{FollowerJob, Followers};
 use crate::unloading::StoredOccupants;
 
@@ -69,9 +70,9 @@ pub enum Work {
     Awake(Arc<SessionHandle>),
     /// A page of messages that a client has missed, read from the archive.
     Read(Arc<SessionHandle>, MissedPage),
-    /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
-    Rejoin(Arc<SessionHandle>, Jid, i64),
-    /// Tries again to load the room for its `postponed_reports`.
+    /// A session reports its seat (see `rejoin.rs`).
+    Rejoin(SeatReport),
+    /// Tries again to load the room for its `postponed` jobs.
     RetryLoad,
     /// Concerns the delivery to one session of a subscriber.
     Follower(FollowerJob),
@@ -88,6 +89,16 @@ pub enum Work {
 }
 
 impl Work {
+    /// The sender, if this is an unavailable presence.
+    pub(crate) fn leaver(&self) -> Option<&SessionHandle> {
+        match self {
+            Work::Event(Event::Received(input, _)) => {
+                delivery::is_unavailable_presence(&input.stanza).then_some(&*input.from)
+            }
+            _ => None,
+        }
+    }
+
     /// Whether this goes to every loaded room. It is no reason to load one, or to keep one loaded.
     fn is_for_all_rooms(&self) -> bool {
         matches!(self, Work::Event(Event::AccountGone(_) | Event::Banned(..)))
@@ -166,17 +177,15 @@ pub struct Task {
     pub(crate) broadcast_start: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(crate) recent_messages: HashMap<SenderKey, Vec<ArchivedDigests>>,
-    /// When the occupant list must be stored next.
-    pub(crate) store_schedule: StoreSchedule,
+    pub(crate) stored_list: StoredList,
     /// The granted roles, which differ from those that the affiliations give, as they were last stored with the occupant list.
     pub(crate) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(crate) sessions_to_readmit: HashMap<Jid, Arc<SessionHandle>>,
-    /// The occupants' reports that arrived while the room could not be loaded.
-    pub(crate) postponed_reports: Vec<SeatReport>,
+    /// The jobs that cannot be refused, and that arrived while the room could not be loaded.
+    pub(crate) postponed: Vec<Job>,
     /// When the last timer for absent occupants was started.
     pub(crate) absent_timer_started_at: Option<Instant>,
-    pub(crate) loaded_at: Instant,
     /// The sessions of subscribers. They stay when the room's state is discarded.
     pub(crate) followers: Followers,
     /// The number of occupants that searches show.
@@ -202,12 +211,11 @@ impl Task {
             is_disabled: false,
             broadcast_start: None,
             recent_messages: HashMap::new(),
-            store_schedule: StoreSchedule::Done,
+            stored_list: StoredList::Current,
             stored_roles: Vec::new(),
             sessions_to_readmit: HashMap::new(),
-            postponed_reports: Vec::new(),
+            postponed: Vec::new(),
             absent_timer_started_at: None,
-            loaded_at: Instant::now(),
             quiet_since: tokio::time::Instant::now(),
             followers: Followers::default(),
             listed_occupants: Arc::default(),
@@ -286,7 +294,7 @@ impl Task {
             }
             Work::Read(..) | Work::Follower(_) => return true,
             // A bare address comes from a follower, which does not change the occupants.
-            Work::Rejoin(_, address, _) => return address.is_bare(),
+            Work::Rejoin(report) => return report.address.is_bare(),
             _ => return false,
         };
         input.stanza.kind() == Kind::Message
@@ -325,7 +333,7 @@ impl Task {
         };
         tokio::select! {
             biased;
-            turn = self.store_schedule.due() => WakeReason::StoreOccupants(turn),
+            turn = self.stored_list.due() => WakeReason::StoreOccupants(turn),
             answer = committed => WakeReason::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(WakeReason::Close, WakeReason::Job),
             () = self.shared.closing.cancelled(), if !is_committing => WakeReason::Close,
@@ -363,16 +371,9 @@ impl Task {
         if matches!(self.state, RoomState::Unloaded(_)) {
             // A closing session forgets its rooms before they get its unavailable presence. Naming it makes `load` readmit it all
             // the same, so that this job is then handled as an ordinary departure.
-            let leaver = match &work {
-                Work::Event(Event::Received(input, _))
-                    if delivery::is_unavailable_presence(&input.stanza) =>
-                {
-                    Some(input.from.key)
-                }
-                _ => None,
-            };
+            let leaver = work.leaver().map(|session| session.key);
             match self.load(leaver).await {
-                Ok(effects) => Box::pin(self.finish_loading(effects)).await,
+                Ok(effects) => self.finish_loading(effects).await,
                 Err(error) => return self.refuse_waiting(vec![Job { work, done }], &error).await,
             }
         }
@@ -420,46 +421,22 @@ impl Task {
         if let Some(refusal) = self.check_assigned_name(&event).await {
             return self.run_effects(refusal, done).await;
         }
-        // `client` is the sender if the event is a presence, such as a join or a leave, and otherwise `None`.
-        let client = match &event {
-            Event::Received(input, _) if input.stanza.kind() == Kind::Presence => {
-                // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
-                if input.stanza.has("x", ns::MUC) {
-                    delivery::note_blocks(&self.shared.cache, &input.from).await;
-                }
-                Some(input.from.clone())
-            }
-            _ => None,
-        };
+        // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
+        if let Event::Received(input, _) = &event
+            && input.stanza.kind() == Kind::Presence
+            && input.stanza.has("x", ns::MUC)
+        {
+            delivery::note_blocks(&self.shared.cache, &input.from).await;
+        }
         let out = match &self.state {
             // The event was already queued when the service was disabled.
             _ if self.is_disabled => refuse_while_disabled(&event),
             RoomState::Room(_) => self.apply(event),
             RoomState::Nothing(_) | RoomState::Unloaded(_) => self.without_room(event).await,
         };
-        // A mailbox has a `home` if its session is on another cluster member. Such a session gets its seat before the client sees
-        // the join confirmed. It can then rejoin, whichever of the two servers fails.
-        if let Some(client) = client.as_ref().filter(|c| c.mailbox.home().is_some()) {
-            self.update_seat(client);
-        }
         self.run_effects(out, done).await;
         if !is_chat {
-            // Store the granted roles if they have changed: at once after an explicit change, and later after a join or leave.
-            self.roles_changed(client.is_none());
-        }
-        // The seat is set after the effects too, because delivering the unavailable presence of an earlier leave may have erased
-        // it.
-        if let Some(client) = client {
-            self.update_seat(&client);
-        }
-    }
-
-    /// Gives a session its current seat, if it is an occupant.
-    pub(crate) fn update_seat(&self, client: &SessionHandle) {
-        if let RoomState::Room(room) = &self.state
-            && let Some(occupant) = room.occupants().of(client.key)
-        {
-            self.seat(client, &occupant.jid.to_jid(), room.position_of(client.key));
+            self.check_stored_roles();
         }
     }
 
@@ -478,25 +455,20 @@ impl Task {
             (jobs.pop_if(|last| matches!(last.work, Work::Close))).or(self.deferred_job.take());
         for Job { work, done } in jobs {
             let mut out = Effects::default();
+            if let Some(leaver) = work.leaver() {
+                self.note_departure(leaver);
+            }
+            if self.must_postpone(&work) {
+                self.postpone(Job { work, done });
+                continue;
+            }
             match work {
-                Work::Event(Event::Received(input, _))
-                    if delivery::is_unavailable_presence(&input.stanza) =>
-                {
-                    self.note_departure(&input.from);
-                }
                 Work::Event(Event::Lost(client)) => self.note_departure(&client),
                 Work::Event(Event::Received(input, _) | Event::Posted(input)) => {
                     out.refuse(&input, &error)
                 }
                 // Its first transmission may be in the archive, so the error must not claim that the message was not stored.
                 Work::MaybeResent(input, ..) => out.refuse(&input, &unconfirmed()),
-                Work::Rejoin(session, address, position) if !address.is_bare() => {
-                    self.postpone_report(SeatReport {
-                        session,
-                        address,
-                        position,
-                    });
-                }
                 // The client may have missed something that no other job would make the room send, so this is retried.
                 work @ (Work::Awake(_)
                 | Work::Rejoin(..)
@@ -574,9 +546,9 @@ impl Task {
                 room.is_idle()
                     && self.followers.is_empty()
                     && is_trimmed
-                    && self.store_schedule.is_done()
+                    && self.stored_list.is_current()
             }
-            RoomState::Unloaded(occupants) => occupants.is_none(),
+            RoomState::Unloaded(occupants) => occupants.is_none() && self.postponed.is_empty(),
             RoomState::Nothing(_) => true,
         };
         // `forget` unregisters the room from the service. It refuses if a job is queued or about to be sent.

@@ -154,7 +154,9 @@ impl Bench {
                 });
             };
             match effect {
-                Effect::Answer(to, stanza) | Effect::Show(to, stanza) => {
+                Effect::Answer(to, stanza)
+                | Effect::Show(to, stanza)
+                | Effect::Respond(to, stanza) => {
                     tell(to.full.as_str(), stanza, true);
                 }
                 Effect::Send(to, stanza) => tell(to.full.as_str(), stanza, false),

@@ -17,9 +17,9 @@ use eider_storage::{AccountId, Position, RoomOccupant};
 use eider_xmpp::jid::Jid;
 
 use crate::change::Change;
+use crate::occupant::{Client, Occupant};
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::Room;
-use crate::stored_occupants::StoreSchedule;
 use crate::task::{RoomState, Task};
 
 /// Limits for retrying the last write of the occupant list.
@@ -72,8 +72,6 @@ impl Task {
     /// Records that a client has left while the room cannot be loaded, by clearing its stored presence. The next load then
     /// announces its departure instead of readmitting it.
     pub(crate) fn note_departure(&mut self, client: &SessionHandle) {
-        self.postponed_reports
-            .retain(|report| report.session.key != client.key);
         if let RoomState::Unloaded(Some(inside)) = &mut self.state {
             let occupants = inside.occupants.iter_mut();
             for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {
@@ -101,11 +99,19 @@ impl Task {
             let Some(job) = job else { break };
             self.handle_job(job).await;
         }
+        self.finish_postponed().await;
         // An empty list is written only if a write was due anyway, because the stored list may then still have occupants.
-        let has_pending_write =
-            !std::mem::replace(&mut self.store_schedule, StoreSchedule::Done).is_done();
+        let has_pending_write = !self.stored_list.is_current();
+        let is_in_cluster = self.shared.sessions.peers.is_member();
         let inside = match self.state {
-            RoomState::Room(room) => Some(StoredOccupants::of(&room, room.live_position())),
+            RoomState::Room(mut room) => {
+                // On a single server no stanza is in transit, so a step that every client was sent has no use.
+                if !is_in_cluster {
+                    let known = room.step_known_to_all();
+                    room.stored_steps.forget_up_to(&self.jid, known);
+                }
+                Some(StoredOccupants::of(&room, room.live_position()))
+            }
             RoomState::Unloaded(inside) => inside,
             RoomState::Nothing(_) => None,
         };
@@ -134,39 +140,46 @@ impl Task {
 impl StoredOccupants {
     /// Builds the list. `now` is the position of the clients that are up to date.
     ///
-    /// The list has three kinds of entries. A current client is listed under its full JID. A departure that some client has not
-    /// received yet is listed under the former occupant's address in the room, for which the load finds no session, so it
-    /// announces the departure again. A role that differs from the one that the user's affiliation gives is listed under the bare
-    /// JID, without a nickname. [`Room::known_state_mark`] can follow.
+    /// The list has three kinds of entries. A client is listed under its full JID. A role that differs from the one that the
+    /// user's affiliation gives is listed under the bare JID, without a nickname. The steps of recent broadcasts are listed under
+    /// the room's own address.
     pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
-        let clients = StoredOccupants::clients(room, now).chain(room.unsent_departures());
+        let clients = room.occupants().clients();
+        let clients = clients.map(|(occupant, client)| client_row(occupant, client, now));
+        let mut occupants: Vec<_> = clients.chain(room.granted()).collect();
+        if !room.occupants().is_empty() {
+            occupants.extend(room.stored_steps.rows(&room.jid));
+        }
         StoredOccupants {
             room: room.id(),
-            occupants: clients
-                .chain(room.granted())
-                .chain(room.known_state_mark())
-                .collect(),
+            occupants,
         }
     }
 
-    /// The entries of the clients that are currently in the room.
-    pub(crate) fn clients(room: &Room, now: ReadPosition) -> impl Iterator<Item = RoomOccupant> {
-        let clients = room.occupants().clients();
-        clients.map(move |(occupant, client)| RoomOccupant {
-            jid: client.handle.full.as_str().to_owned(),
-            nick: occupant.nick().to_owned(),
-            role: occupant.role.as_str().to_owned(),
-            presence: client.presence.clone(),
-            // A client is behind if its mailbox was full. An inactive client still gets all messages; only joins and leaves are
-            // held back.
-            sent_up_to: Position(match client.delivery_state {
-                DeliveryState::Behind(heard) => heard.position,
-                DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
-            }),
-            // Whether it has been sent all joins and leaves. That is not certain for a client that is behind or inactive, or
-            // whose remote session was lost.
-            knows_occupants: client.delivery_state == DeliveryState::Live
-                && client.handle.mailbox.lost_since().is_none(),
-        })
+    /// The entry of a session, if it is in the room.
+    pub(crate) fn client(room: &Room, session: u64) -> Option<RoomOccupant> {
+        let occupant = room.occupants().of(session)?;
+        let mut clients = occupant.clients.iter();
+        let client = clients.find(|client| client.handle.key == session)?;
+        Some(client_row(occupant, client, room.live_position()))
+    }
+}
+
+fn client_row(occupant: &Occupant, client: &Client, now: ReadPosition) -> RoomOccupant {
+    RoomOccupant {
+        jid: client.handle.full.as_str().to_owned(),
+        nick: occupant.nick().to_owned(),
+        role: occupant.role.as_str().to_owned(),
+        presence: client.presence.clone(),
+        // A client is behind if its mailbox was full. An inactive client still gets all messages; only joins and leaves are held
+        // back.
+        sent_up_to: Position(match client.delivery_state {
+            DeliveryState::Behind(heard) => heard.position,
+            DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
+        }),
+        // Whether it has been sent all joins and leaves. That is not certain for a client that is behind or inactive, or whose
+        // remote session was lost.
+        knows_occupants: client.delivery_state == DeliveryState::Live
+            && client.handle.mailbox.lost_since().is_none(),
     }
 }

@@ -28,10 +28,12 @@ use eider_core::account::cache::AccountCache;
 use eider_core::account::changes::AccountChanges;
 use eider_core::messages::federation::RemoteDomains;
 use eider_core::messages::notices::Notices;
-use eider_core::peers::{Arrival, MessageHandler, Push, messages};
+use eider_core::peers::{Arrival, Encode, MessageHandler, Push, messages};
 use eider_core::roster::Rosters;
+use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::Control;
 use eider_core::sessions::federation::Outbound;
+use eider_core::sessions::joined_rooms::Seat;
 use eider_core::sessions::mailbox::Origin;
 use eider_core::sessions::remote_sessions::origin;
 use eider_muc::is_unavailable_presence;
@@ -101,7 +103,7 @@ impl MessageHandler for Dispatcher {
 
     /// Repairs this member's state when slots get a new home or runs die. Returns the `Back` messages for the seats whose room or
     /// session has moved, each with the room's slot. The rooms' homes must receive them before all other messages.
-    fn moved(&self, moved_slots: &Slots, dead_runs: &[Run]) -> Vec<(Slot, messages::Back)> {
+    fn moved(&self, moved_slots: &Slots, dead_runs: &[Run]) -> Vec<(Slot, Box<dyn Encode>)> {
         let sessions = &self.parts.sessions;
         // This is called before the new view is published, so the current view still has the previous homes.
         let old_view = sessions.peers.views().map(|views| views.borrow().clone());
@@ -206,27 +208,36 @@ impl Dispatcher {
     /// The messages that report local sessions' seats to their rooms. `is_wanted` receives the slots of the room and the session.
     /// A seat is left out unless the session `needs` the room's traffic now. It always does in a room that it has joined, but not
     /// always in one that it only subscribes to (MUC/Sub), for example while it is disconnected and can catch up later.
-    fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, messages::Back)> {
+    fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, Box<dyn Encode>)> {
         let (sessions, mut reports) = (&self.parts.sessions, Vec::new());
         for session in sessions.all() {
             let session_slot = sessions.peers.slot(session.bare.as_str());
             for seat in session.with_seats(|seats| seats.0.clone()) {
                 let room = sessions.peers.slot(seat.address.bare_str());
                 if is_wanted(room, session_slot) && session.needs(&seat) {
-                    let (who, position) = (sessions.describe(&session), seat.position());
-                    let address = seat.address;
-                    reports.push((
-                        room,
-                        messages::Back {
-                            who,
-                            address,
-                            position,
-                        },
-                    ));
+                    reports.push((room, self.report(&session, seat)));
                 }
             }
         }
         reports
+    }
+
+    /// A seat has a step only once all members know that message.
+    fn report(&self, session: &Arc<SessionHandle>, seat: Seat) -> Box<dyn Encode> {
+        let (who, position) = (self.parts.sessions.describe(session), seat.position());
+        match (seat.address, seat.step) {
+            (address, 0) => Box::new(messages::Back {
+                who,
+                address,
+                position,
+            }),
+            (address, step) => Box::new(messages::BackAtStep {
+                who,
+                address,
+                position,
+                step,
+            }),
+        }
     }
 
     /// Records that a room on `run` has admitted the local session `key` as the occupant `address`, when the room's archive ended
@@ -241,13 +252,10 @@ impl Dispatcher {
         Pause::SeatRecorded.block();
         // If the room moved before this message arrived, report the seat to its new home.
         let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
-        if !peers.is_still_home(run, room) {
-            let back = messages::Back {
-                who: sessions.describe(&session),
-                address,
-                position,
-            };
-            peers.send(room, &back, drop);
+        if !peers.is_still_home(run, room)
+            && let Some(seat) = session.with_seats(|seats| seats.get(address.bare_str()))
+        {
+            peers.tell(room, &*self.report(&session, seat));
         }
     }
 

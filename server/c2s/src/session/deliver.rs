@@ -113,6 +113,13 @@ impl Session {
         {
             return;
         }
+        // The same for the room's other broadcasts. An answer only moves the seat on, because the client has asked for it.
+        if let Some(room) = delivery.stanza.from().filter(|_| delivery.step > 0)
+            && !(self.handle).with_seats(|seats| seats.record_step(room.bare_str(), delivery.step))
+            && delivery.origin != Origin::Answer
+        {
+            return;
+        }
         if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
             delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
         }

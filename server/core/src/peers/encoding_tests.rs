@@ -256,6 +256,12 @@ fn rooms(lines: &mut Lines) {
         address: jid("r@m/n"),
         position: 300,
     });
+    lines.acked(messages::BackAtStep {
+        who: who(),
+        address: jid("r@m/n"),
+        position: 300,
+        step: 7,
+    });
     lines.acked(messages::Awake {
         who: who(),
         room: bare("r@m"),
@@ -481,6 +487,7 @@ fn sessions(lines: &mut Lines) {
         serials: vec![Some(7)],
     });
     lines.acked(messages::Unmirror { key: 300 });
+    lines.add(messages::Relayed { stanza: stanza() }, [true]);
     lines.acked(messages::Reopened {
         slots: [slot(1), slot(300)].into(),
     });

@@ -100,6 +100,7 @@ pub struct MirrorUpdate {
     /// The stanzas sent to the client since the last update.
     pub sent: Vec<SentStanza>,
     /// For each room with a change: its index among the rooms in `state`, and the position of the last message received from it.
+    /// A negative number is the step of the last other broadcast.
     pub heard: Vec<(u32, i64)>,
     pub paid: PaidPositions,
 }
@@ -324,7 +325,7 @@ protocol::messages! {
     /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
     41 => Talkers {} -> Json<Vec<(String, f64)>>;
 
-    /// For a room's successor: the occupant `address` has joined or left, which may not be stored yet.
+    /// Sent by 0.4.0 to a room's successor, and ignored: the occupant `address` has joined or left.
     42 => OccupantChanged { address: Jid } -> ();
 
     /// Lists an account's clients. With `revoke`, revokes the client with that id, and lists only that one.
@@ -438,6 +439,13 @@ protocol::messages! {
 
     /// Asks an account's home before a waiting login is admitted.
     77 => LoginState { account: String } -> Json<HomeState>;
+
+    /// Like [`Back`], from a session that also has the room's other broadcasts up to `step`.
+    78 => BackAtStep { who: SessionDescriptor, address: Jid, position: i64, step: u64 } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
+
+    /// An IQ request that a room forwards to a client. The reply is whether its session has accepted it.
+    79 => Relayed { stanza: Stanza } -> Json<bool>, route: |m| Route::by(m.stanza.from()).without_author();
 }
 
 /// Encodes a message or a reply with postcard.

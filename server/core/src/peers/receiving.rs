@@ -41,7 +41,7 @@ pub trait MessageHandler: Send + Sync {
 
     /// Reports the slots that get a new home or reopen, and the runs that have died. Returns the messages that the slots' homes
     /// must receive before all others. Must not block.
-    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, Box<dyn super::Encode>)>;
 
     /// Reports the slots that have a new successor. Must not block.
     fn successors_changed(&self, slots: &Slots);

@@ -15,7 +15,6 @@ use eider_base::tasks::until;
 use tokio::time::{Instant, sleep};
 
 use super::open_slots::{LocalSlot, State};
-use super::protocol::Encode as _;
 use super::reply::Reply;
 use super::slot_queues::Waiting;
 use super::{PENDING_BYTES, Peer, Peers, Shared, messages};

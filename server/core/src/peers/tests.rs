@@ -259,7 +259,7 @@ impl MessageHandler for Home {
 
     fn pushed(&self, _: Run, _: u64, _: &Push) {}
 
-    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, messages::Back)> {
+    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, Box<dyn Encode>)> {
         Vec::new()
     }
 

@@ -91,7 +91,8 @@ impl Presence {
                         .text("this session has sent directed presence to too many addresses"));
                 }
             }
-            PresenceType::Unavailable => from.remove_directed(to),
+            // A seat is kept until its room has handled the departure, which a move or a failover could otherwise not answer.
+            PresenceType::Unavailable if !from.is_seated(to.bare_str()) => from.remove_directed(to),
             _ => {}
         }
         let stamped = match kind {
@@ -111,6 +112,9 @@ impl Presence {
             return self.remote_domains.deliver(Outbound::best_effort(stamped));
         }
         self.deliver(to, &stamped).await;
+        if kind == PresenceType::Unavailable && from.is_seated(to.bare_str()) {
+            from.remove_directed(to);
+        }
         Ok(())
     }
 

@@ -15,11 +15,18 @@ pub struct Seat {
     pub since: i64,
     /// The archive position of the room's last message that was queued for the client.
     pub heard: i64,
-    /// Whether the session's backup copy on another server (its mirror) has the current value of `heard`.
+    /// The step of the room's last broadcast outside the archive that was queued for the client, or 0 if the room has sent none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub step: u64,
+    /// Whether the session's backup copy on another server (its mirror) has the current values of `heard` and `step`.
     #[serde(skip)]
     pub is_mirrored: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription: Option<Subscribed>,
+}
+
+fn is_zero(step: &u64) -> bool {
+    *step == 0
 }
 
 /// What a session knows about a subscription of its account.
@@ -53,6 +60,23 @@ impl Seats {
         self.of(room).is_some()
     }
 
+    /// The seat in this room, if the session has joined it.
+    pub fn get(&mut self, room: &str) -> Option<Seat> {
+        self.of(room).cloned()
+    }
+
+    /// Records a broadcast that is not archived. Returns false for a duplicate.
+    pub fn record_step(&mut self, room: &str, step: u64) -> bool {
+        let Some(seat) = self.of(room) else {
+            return true;
+        };
+        let is_new = step > seat.step;
+        if is_new {
+            (seat.step, seat.is_mirrored) = (step, false);
+        }
+        is_new
+    }
+
     /// Records a join. Returns true if the room or the nickname is new.
     pub fn take(&mut self, address: &Jid, since: i64) -> bool {
         if let Some(seat) = self.of(address.bare_str()) {
@@ -63,6 +87,7 @@ impl Seats {
             address: address.clone(),
             since,
             heard: 0,
+            step: 0,
             is_mirrored: false,
             subscription: None,
         });

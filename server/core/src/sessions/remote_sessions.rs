@@ -110,13 +110,15 @@ impl Outlet for HomeForwarder {
         }
         let origin = ORIGINS.iter().position(|origin| *origin == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
+        // A stanza has a position or a step, never both, so a step travels as a negative position.
+        let position = delivery.position - delivery.step.cast_signed();
         // The stanza waits in a backlog until the next flush, and is refused if that is too large. The flag marks an answer to
         // the session's own request, which has a separate limit.
         let is_queued = mailboxes.put(
             self.key,
             origin as u8,
             delivery.origin == Origin::Answer,
-            delivery.position,
+            position,
             bytes,
         );
         is_queued.then_some(()).ok_or(Refused::Full)
@@ -340,7 +342,8 @@ impl Sessions {
         };
         let delivery = Delivery {
             origin: origin(push)?,
-            position: push.position,
+            position: push.position.max(0),
+            step: push.position.min(0).unsigned_abs(),
             ..Delivery::copy(push.stanza.clone())
         };
         // The sender already counts the stanza as queued, so the limit does not apply to it, unless it is a copy. `Full` tells

@@ -224,6 +224,7 @@ impl Shared {
                 added.push(Seat {
                     address: room.to_jid(),
                     since: start.0,
+                    step: 0,
                     heard: 0,
                     // The session's copy on another member (its mirror) does not have this seat yet.
                     is_mirrored: false,
@@ -317,7 +318,10 @@ impl Rooms {
             // The guard keeps the room on this member during the call. Without a guard, `enter` returns the slot to whose home
             // the report must be sent. `Back` is that report, and `describe` lets the other member send stanzas to the session.
             match sessions.peers.enter(&address) {
-                Ok(_slot_guard) => self.report_rejoin(session.clone(), address, position).await,
+                Ok(_slot_guard) => {
+                    self.report_rejoin(session.clone(), address, position, None)
+                        .await
+                }
                 Err(slot) => {
                     let back = messages::Back {
                         who: sessions.describe(session),

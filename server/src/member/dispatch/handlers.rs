@@ -494,7 +494,7 @@ impl Handle<Dispatcher> for messages::Unmirror {
 impl Handle<Dispatcher> for messages::Reopened {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         for (room, back) in dispatcher.seats(|room, _| self.slots.contains(&room)) {
-            dispatcher.parts.sessions.peers.send(room, &back, drop);
+            dispatcher.parts.sessions.peers.tell(room, &*back);
         }
         receipt.done();
     }
@@ -549,14 +549,6 @@ impl Handle<Dispatcher> for messages::RecentMetrics {
         let metrics = &dispatcher.parts.metrics;
         let rows = metrics.recent.rows(&self.keys, self.period);
         receipt.answer((metrics.member.get().cloned(), rows));
-    }
-}
-
-impl Handle<Dispatcher> for messages::OccupantChanged {
-    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let rooms = dispatcher.parts.router.rooms();
-        rooms.occupant_changed(source.run, &self.address);
-        receipt.done();
     }
 }
 

@@ -60,8 +60,31 @@ impl Handle<Dispatcher> for messages::Back {
         let remote = home.parts.sessions.remote_session(source.run, self.who);
         let rooms = home.parts.router.rooms();
         rooms
-            .report_rejoin(remote, self.address, self.position)
+            .report_rejoin(remote, self.address, self.position, None)
             .await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::BackAtStep {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let remote = home.parts.sessions.remote_session(source.run, self.who);
+        let rooms = home.parts.router.rooms();
+        rooms
+            .report_rejoin(remote, self.address, self.position, Some(self.step))
+            .await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Relayed {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.router.rooms().deliver_request(self.stanza));
+    }
+}
+
+impl Handle<Dispatcher> for messages::OccupantChanged {
+    async fn handle(self, _: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         receipt.done();
     }
 }

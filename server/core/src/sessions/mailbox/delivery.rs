@@ -35,6 +35,8 @@ pub struct Delivery {
     pub origin: Origin,
     /// The position in the sending room's archive, or 0 if there is none.
     pub position: i64,
+    /// The number of the sending room's broadcast, if that is not archived but can be replayed in a cluster. Otherwise 0.
+    pub step: u64,
     /// When the session began to hold the stanza back, if it did.
     pub held_since: Option<Timestamp>,
 }
@@ -47,6 +49,7 @@ impl Delivery {
             debt: None,
             origin: Origin::Direct,
             position: 0,
+            step: 0,
             held_since: None,
         }
     }
@@ -58,6 +61,7 @@ impl Delivery {
             debt: None,
             origin: Origin::Copy,
             position: 0,
+            step: 0,
             held_since: None,
         }
     }
@@ -85,6 +89,10 @@ impl Delivery {
             origin: Origin::Push,
             ..Delivery::copy(stanza)
         }
+    }
+
+    pub fn at_step(self, step: u64) -> Delivery {
+        Delivery { step, ..self }
     }
 
     /// The bytes that this delivery counts against a queue's limit.

@@ -1,0 +1,158 @@
+//! Sends a room's stanzas to single clients.
+//!
+//! In a cluster, a session records the step of each broadcast that it gets (`rejoin.rs`). An occupant gets its own presence in
+//! place of the broadcast that announces it to the others, so that presence carries the broadcast's step.
+//!
+//! Forwarded requests and their responses cannot be replayed. They go to whichever member is the account's home when they arrive,
+//! and not to the session that the room knows.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use eider_base::tasks;
+use eider_core::peers::{FeatureLevel, messages};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::Delivery;
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use crate::delivery;
+use crate::read_position::{DeliveryState, FIRST_STEP};
+use crate::room::{Effect, Effects};
+use crate::service::{Rooms, Shared};
+use crate::task::{Job, RoomState, Task, Work};
+
+/// How far the broadcast of a presence can be behind the occupant's own copy, with the history of a join in between.
+const LOOKAHEAD_MAX: usize = 256;
+
+impl Shared {
+    /// Whether this is a cluster in which no member of 0.4.0 remains.
+    fn is_current_cluster(&self) -> bool {
+        let peers = &self.sessions.peers;
+        peers.is_member() && peers.all_support(FeatureLevel::V0_5)
+    }
+
+    /// The step to send with a broadcast, or 0. Several broadcasts share [`FIRST_STEP`], and sessions would drop all but one.
+    pub(crate) fn step_for_sessions(&self, step: u64) -> u64 {
+        if step > FIRST_STEP && self.is_current_cluster() {
+            step
+        } else {
+            0
+        }
+    }
+}
+
+impl Rooms {
+    /// Gives a forwarded request to the local session that it is addressed to. Returns false if there is none, or it is full.
+    pub fn deliver_request(&self, request: Stanza) -> bool {
+        let to = request.to().and_then(|to| to.to_full());
+        let session = to.and_then(|to| self.0.sessions.find(&to));
+        session.is_some_and(|session| session.mailbox.push(Delivery::direct(request)).is_ok())
+    }
+}
+
+impl Task {
+    /// The step up to which a client has everything once it has its own presence, and whether that step is new. It is if the next
+    /// broadcast among the effects leaves the client out. `None` if the stanza is no such presence, or the client is behind.
+    fn own_step(
+        &self,
+        to: &SessionHandle,
+        stanza: &Stanza,
+        next: &VecDeque<Effect>,
+    ) -> Option<(u64, bool)> {
+        let RoomState::Room(room) = &self.state else {
+            return None;
+        };
+        if stanza.kind() != Kind::Presence
+            || stanza.is_error()
+            || room.delivery_state(to.key) != Some(DeliveryState::Live)
+            || !self.shared.is_current_cluster()
+        {
+            return None;
+        }
+
+        let frame = next.iter().take(LOOKAHEAD_MAX).find_map(Effect::frame);
+        Some(
+            if frame.is_some_and(|frame| frame.except.contains(&to.key)) {
+                (room.live_position().step + 1, true)
+            } else {
+                (room.notes.newest_step, false)
+            },
+        )
+    }
+
+    /// Sends a reply, which is followed by the effects `next`. A local session always accepts it, but the queue for a remote server
+    /// may be full.
+    pub(crate) fn answer(
+        &mut self,
+        to: &Arc<SessionHandle>,
+        stanza: Stanza,
+        next: &VecDeque<Effect>,
+    ) {
+        let step = self.own_step(to, &stanza, next).map_or(0, |(step, _)| step);
+        if !delivery::answer_at_step(to, stanza, step) {
+            self.remove_if_federated(to);
+        }
+    }
+
+    /// Sends another occupant's presence or a message from the history to a joining client.
+    pub(crate) fn show(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if !delivery::answer(to, stanza) {
+            self.remove_if_federated(to);
+        }
+    }
+
+    /// Sends any other stanza to one client. The session would drop it if it had a step that is not new.
+    pub(crate) fn send(
+        &mut self,
+        to: &Arc<SessionHandle>,
+        stanza: Stanza,
+        next: &VecDeque<Effect>,
+    ) {
+        let step = match self.own_step(to, &stanza, next) {
+            Some((step, true)) => step,
+            _ => 0,
+        };
+        if let Err(refused) = delivery::send(to, stanza, step) {
+            self.handle_refusal(to, refused);
+        }
+    }
+
+    /// Forwards a request to a client. If that refuses it, the room answers on its behalf.
+    pub(crate) fn request(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) -> Effects {
+        let (peers, refusal) = (&self.shared.sessions.peers, delivery::refusal(to, &stanza));
+        if self.is_federated(to) || !self.shared.is_current_cluster() {
+            let is_refused = to.mailbox.push(Delivery::direct(stanza)).is_err();
+            return match refusal {
+                Some(event) if is_refused => self.apply(event),
+                _ => Effects::default(),
+            };
+        }
+
+        let slot = peers.slot(to.bare.as_str());
+        let is_accepted = peers.ask(slot, &messages::Relayed { stanza });
+        let (shared, room) = (self.shared.clone(), self.jid.clone());
+        tasks::spawn(
+            shared
+                .closing
+                .clone()
+                .run_until_cancelled_owned(async move {
+                    if is_accepted.get().await != Some(true)
+                        && let Some(event) = refusal
+                    {
+                        let work = Work::Event(event);
+                        shared.enqueue(&room, Job { work, done: None }).await;
+                    }
+                }),
+        );
+        Effects::default()
+    }
+
+    /// Sends the response to a forwarded request.
+    pub(crate) fn respond(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if self.is_federated(to) || !self.shared.sessions.peers.is_member() {
+            self.show(to, stanza);
+        } else {
+            self.shared.post.delivery.reply(stanza);
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! The steps of a room's recent broadcasts, which are stored with its occupants. A room that is loaded again can therefore send
+//! each client exactly what it has missed. Only the last step of each *topic* is stored: a nickname, the subject, or the settings.
+//!
+//! A topic is a row of the occupant list, with its step in place of an archive position. Eider 0.4.0 reads a nickname's row as
+//! a departure to announce unless the nickname is in use, and ignores the other rows. Its own rows of that kind have no step.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use eider_storage::{Position, RoomOccupant};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Kind;
+
+use crate::message::is_subject;
+use crate::read_position::FIRST_STEP;
+use crate::room::Frame;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Topic {
+    /// The presence or the departure of the occupant with this nickname.
+    Nick(String),
+    Subject,
+    /// A message from the room itself, which a client that has missed it gets as a change of the configuration.
+    Settings,
+    /// Not a broadcast: the steps up to this one are no longer known.
+    Dropped,
+}
+
+impl Topic {
+    /// `None` for a broadcast that is replayed from the archive or not at all, such as a chat state.
+    pub fn of(frame: &Frame) -> Option<Topic> {
+        let stanza = &frame.forms.with_jid;
+        match (stanza.kind(), stanza.from().and_then(Jid::resource)) {
+            _ if frame.position.is_some() => None,
+            (Kind::Presence, nick) => Some(Topic::Nick(nick?.to_owned())),
+            _ if is_subject(stanza) => Some(Topic::Subject),
+            (_, None) => Some(Topic::Settings),
+            (_, Some(_)) => None,
+        }
+    }
+
+    /// What follows the room's address in the key of its row.
+    fn suffix(&self) -> String {
+        match self {
+            Topic::Nick(nick) => format!("/{nick}"),
+            Topic::Subject => "#subject".to_owned(),
+            Topic::Settings => "#settings".to_owned(),
+            Topic::Dropped => "#dropped".to_owned(),
+        }
+    }
+
+    fn from_suffix(suffix: &str) -> Option<Topic> {
+        let nick = suffix.strip_prefix('/');
+        let mut others = [Topic::Subject, Topic::Settings, Topic::Dropped].into_iter();
+        nick.map(|nick| Topic::Nick(nick.to_owned()))
+            .or_else(|| others.find(|topic| topic.suffix() == suffix))
+    }
+
+    pub fn row(&self, room: &BareJid, step: u64) -> RoomOccupant {
+        let nick = match self {
+            Topic::Nick(nick) => nick.clone(),
+            _ => String::new(),
+        };
+        RoomOccupant {
+            nick,
+            sent_up_to: Position(step.cast_signed()),
+            ..marker_row(format!("{room}{}", self.suffix()))
+        }
+    }
+}
+
+fn marker_row(jid: String) -> RoomOccupant {
+    RoomOccupant {
+        jid,
+        nick: String::new(),
+        role: String::new(),
+        presence: Bytes::new(),
+        sent_up_to: Position::default(),
+        knows_occupants: true,
+    }
+}
+
+/// Whether a row of the occupant list belongs to this module, and not to a client or a granted role.
+pub fn is_step_row(room: &BareJid, row: &RoomOccupant) -> bool {
+    let suffix = row.jid.strip_prefix(room.as_str());
+    suffix.is_some_and(|suffix| suffix.is_empty() || Topic::from_suffix(suffix).is_some())
+}
+
+/// The last step of each topic that some client may have missed.
+#[derive(Default)]
+pub struct StoredSteps {
+    steps: BTreeMap<Topic, u64>,
+    /// The keys of the rows that the next write must delete.
+    obsolete: Vec<String>,
+}
+
+impl StoredSteps {
+    /// Reads the steps in a stored occupant list.
+    pub fn read(room: &BareJid, rows: &[RoomOccupant]) -> StoredSteps {
+        let mut stored = StoredSteps::default();
+        for row in rows {
+            let suffix = row.jid.strip_prefix(room.as_str());
+            if let Some(topic) = suffix.and_then(Topic::from_suffix) {
+                let step = u64::try_from(row.sent_up_to.0).unwrap_or_default();
+                stored.steps.insert(topic, step.max(FIRST_STEP));
+            }
+        }
+
+        // A row with the room's own address says that no client has missed the subject or the settings.
+        if rows.iter().any(|row| row.jid == room.as_str()) {
+            stored.obsolete.push(room.as_str().to_owned());
+        } else if !rows.is_empty() {
+            for topic in [Topic::Subject, Topic::Settings] {
+                stored.steps.entry(topic).or_insert(FIRST_STEP);
+            }
+        }
+        stored
+    }
+
+    pub fn rows(&self, room: &BareJid) -> Vec<RoomOccupant> {
+        let steps = self.steps.iter();
+        let mut rows: Vec<_> = steps.map(|(topic, step)| topic.row(room, *step)).collect();
+        if !self.steps.contains_key(&Topic::Subject) && !self.steps.contains_key(&Topic::Settings) {
+            rows.push(marker_row(room.as_str().to_owned()));
+        }
+        rows
+    }
+
+    /// All topics, the oldest step first.
+    pub fn in_order(&self) -> Vec<(u64, Topic)> {
+        let steps = self.steps.iter();
+        let mut steps: Vec<_> = steps.map(|(topic, step)| (*step, topic.clone())).collect();
+        steps.sort();
+        steps
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
+    pub fn set(&mut self, topic: Topic, step: u64) {
+        self.steps.insert(topic, step);
+    }
+
+    /// Forgets the topics up to this step.
+    pub fn forget_up_to(&mut self, room: &BareJid, last: u64) {
+        let forgotten = self.steps.extract_if(.., |_, step| *step <= last);
+        let keys = forgotten.map(|(topic, _)| format!("{room}{}", topic.suffix()));
+        self.obsolete.extend(keys);
+    }
+
+    pub fn take_obsolete(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.obsolete)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn room() -> BareJid {
+        BareJid::parse("hall@rooms.x").expect("a JID")
+    }
+
+    #[test]
+    fn steps_are_read_as_they_were_written() {
+        let mut steps = StoredSteps::default();
+        let topics = [
+            Topic::Nick("王 /#subject".into()),
+            Topic::Settings,
+            Topic::Subject,
+        ];
+        for (topic, step) in topics.into_iter().zip(7..) {
+            steps.set(topic, step);
+        }
+
+        let rows = steps.rows(&room());
+        assert!(rows.iter().all(|row| is_step_row(&room(), row)));
+        assert_eq!(
+            StoredSteps::read(&room(), &rows).in_order(),
+            steps.in_order()
+        );
+
+        steps.forget_up_to(&room(), 9);
+        assert_eq!(steps.take_obsolete().len(), rows.len());
+        assert!(StoredSteps::read(&room(), &steps.rows(&room())).is_empty());
+    }
+
+    #[test]
+    fn a_list_of_version_0_4_has_departures_without_steps() {
+        let departure = RoomOccupant {
+            nick: "anna".into(),
+            ..marker_row("hall@rooms.x/anna".into())
+        };
+        let topics = [Topic::Nick("anna".into()), Topic::Subject, Topic::Settings];
+        assert_eq!(
+            StoredSteps::read(&room(), &[departure]).in_order(),
+            topics.map(|topic| (FIRST_STEP, topic))
+        );
+        assert!(!is_step_row(
+            &room(),
+            &marker_row("hall@rooms.xyz/1".into())
+        ));
+    }
+}
