@@ -3,8 +3,8 @@
 use clap::{Args, Subcommand};
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rooms::{
-    AffiliationInfo, OccupantInfo, RoomAffiliations, RoomCreate, RoomDestroy, RoomInfo, RoomList,
-    RoomOccupants, RoomSet, RoomShow,
+    AffiliationInfo, MuteInfo, OccupantInfo, RoomAffiliations, RoomCreate, RoomDestroy, RoomInfo,
+    RoomList, RoomMute, RoomOccupants, RoomSet, RoomShow, RoomUnmute,
 };
 use eider_admin::protocol::{Failure, FailureKind};
 
@@ -74,6 +74,20 @@ pub enum Room {
         none: Vec<String>,
         #[command(flatten)]
         change: Change,
+    },
+    /// Mute a user in a room, whether or not the user is a member or is in the room now
+    Mute {
+        /// The room, for example team@conference.example.org
+        room: String,
+        /// The user's real address, on any server
+        jid: String,
+    },
+    /// End a user's mute in a room
+    Unmute {
+        /// The room, for example team@conference.example.org
+        room: String,
+        /// The user's real address, on any server
+        jid: String,
     },
     /// Retract all messages that a user has sent in rooms; if it is interrupted, run it again
     Retract(Retract),
@@ -203,6 +217,10 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
             };
             show(global, &ask(global, request).await?);
         }
+        Room::Mute { room, jid } => show_mute(global, &ask(global, RoomMute { room, jid }).await?),
+        Room::Unmute { room, jid } => {
+            show_mute(global, &ask(global, RoomUnmute { room, jid }).await?);
+        }
         Room::ClearHistory { room } => crate::clear_history::room(global, room).await?,
         Room::Retract(arguments) => retract(global, arguments).await?,
         Room::Destroy { room, to, reason } => {
@@ -212,6 +230,12 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+fn show_mute(global: &Global, info: &MuteInfo) {
+    let state = if info.muted { "muted" } else { "not muted" };
+    let summary = format!("{} is {state} in {}", info.jid, info.room);
+    output::result(global, info, summary);
 }
 
 async fn retract(global: &Global, arguments: Retract) -> Result<(), Failure> {
@@ -237,10 +261,14 @@ async fn affiliations(global: &Global, room: String, page: &Page) -> Result<(), 
         all.iter().for_each(output::json);
         return Ok(());
     }
-    let row = |one: AffiliationInfo| vec![one.jid, one.affiliation, one.nick.unwrap_or_default()];
+    let row = |one: AffiliationInfo| {
+        let nick = one.nick.unwrap_or_default();
+        let mute = if one.muted { "muted" } else { "" };
+        vec![one.jid, one.affiliation, nick, mute.to_owned()]
+    };
     let rows: Vec<_> = all.into_iter().map(row).collect();
     output::table(
-        &["address", "affiliation", "nickname"],
+        &["address", "affiliation", "nickname", ""],
         &rows,
         "no affiliations",
     );

@@ -77,14 +77,14 @@ impl Room {
                 if !self.may_see(requester, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
-                // A reserved nick would tie a real JID to messages that were sent anonymously. It is shown only to a requester
-                // who may see the real sender of every archived message.
+                // A reserved nick would tie a real JID to messages that were sent anonymously. So would a mute. Both are shown
+                // only to a requester who may see the real sender of every archived message.
                 let shows_nicks = self.visible_senders(input) == Senders::All;
                 let shown = self.listed(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
                     jid: Some(jid),
                     affiliation,
-                    role: None,
+                    role: (entry.is_muted && shows_nicks).then_some(Role::Visitor),
                     nick: entry.nick.as_deref().filter(|_| shows_nicks),
                     reason: entry.reason.as_deref(),
                 }));
@@ -122,8 +122,15 @@ impl Room {
             by: Some(input.clone()),
             ..RankChanges::default()
         };
+        let mut mutes = Vec::new();
         for change in admin::changes(query).map_err(malformed)? {
             match change {
+                admin::Change::Mute { jid, is_muted } => {
+                    if requester.affiliation < Affiliation::Admin {
+                        return Err(refuse(StanzaCondition::Forbidden));
+                    }
+                    mutes.push((jid.bare_str().to_owned(), is_muted));
+                }
                 admin::Change::Role { nick, role, reason } => {
                     // Nicknames are compared by their key, a normalised form. An invalid one gets the empty key, which nobody
                     // has.
@@ -168,6 +175,8 @@ impl Room {
                 }
             }
         }
+        self.affiliations
+            .set_mutes(&mutes, &mut ranks.affiliations)?;
         self.store_ranks(ranks, out)
     }
 

@@ -176,6 +176,7 @@ impl Room {
         let actor = actor.map(|occupant| occupant.nick().to_owned());
         let published = self.subscription_effects(&ranks);
         let unannounced = self.set_affiliations(&ranks.affiliations);
+        self.remember_muted_nicks(&ranks.affiliations);
         let mut removed = Vec::new();
         let mut to_announce: Vec<(String, Role, Option<String>)> = Vec::new();
         self.follow_affiliations(

@@ -18,10 +18,10 @@ use eider_xmpp::stanza::Stanza;
 use crate::affiliation::Affiliations;
 use crate::blocking::{Parties, Party};
 use crate::config::RoomConfig;
-use crate::refuse;
 use crate::room::{Effects, Room};
 use crate::routing::WeakRooms;
 use crate::service::Rooms;
+use crate::{mutes, refuse};
 
 /// The most rooms of an inviter that are considered.
 const MEMBERSHIPS_MAX: u32 = 1_000;
@@ -36,7 +36,11 @@ fn as_invitable(membership: &RoomMembership) -> Option<InvitableRoom> {
         config.affiliation_to_invite()
     };
     let own = Affiliation::from_name(&membership.entry.affiliation)?;
-    if !config.is_open || own < needed || own < Affiliation::Member {
+    if !config.is_open
+        || own < needed
+        || own < Affiliation::Member
+        || mutes::is_muted(&membership.entry)
+    {
         return None;
     }
 

@@ -91,6 +91,7 @@ impl Room {
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let inviter = self.participant(input)?;
+        self.check_not_muted(&inviter.account)?;
         if inviter.affiliation < self.config.affiliation_to_invite() {
             return Err(refuse(StanzaCondition::Forbidden));
         }

@@ -216,6 +216,7 @@ impl Room {
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
+        self.check_not_muted(&speaker.account)?;
         let min_role = if self.config.open_subject {
             Role::Participant
         } else {

@@ -91,12 +91,13 @@ fn apply_change(
     if known.would_lose_last_owner(&affiliations) {
         return Err(refuse("a room must keep at least one owner"));
     }
-    // These three add to the rows. A new password ends all subscriptions except those of the owners. Users without an affiliation
-    // who can no longer join lose their subscriptions and reserved nicknames. The operator's own changes to subscriptions come
-    // last.
+    // These four add to the rows. A new password ends all subscriptions except those of the owners. Users without an affiliation
+    // who can no longer join lose their subscriptions and reserved nicknames. The operator's own changes to subscriptions and
+    // mutes come last.
     known.end_for_password(before, &config, &mut affiliations);
     known.end_lapsed(&config, &mut affiliations);
     known.add_subscriptions(&config, &change.subscriptions, &mut affiliations)?;
+    known.set_mutes(&change.mutes, &mut affiliations)?;
     Ok((config, affiliations))
 }
 

@@ -23,6 +23,7 @@ pub struct OccupantSummary {
     pub account: BareJid,
     pub role: Role,
     pub affiliation: Affiliation,
+    pub is_muted: bool,
 }
 
 /// The fields that an operator can set, under their short names and with their current values, except for the password.
@@ -65,6 +66,7 @@ impl Rooms {
                 account: occupant.account.clone(),
                 role: occupant.role,
                 affiliation: occupant.affiliation,
+                is_muted: room.affiliations.is_muted(&occupant.account),
             });
             all.collect::<Vec<_>>()
         }))

@@ -31,7 +31,7 @@ use crate::history::no_subject;
 use crate::occupant::{Client, LeaveOutcome, Occupant, PresenceDetails};
 use crate::read_position::DeliveryState;
 use crate::room::{Effect, Effects, Incoming, Room};
-use crate::{nick, role};
+use crate::{mutes, nick, role};
 
 /// A room that is still locked after this time is unlocked with its default configuration.
 const CONFIGURATION_SECONDS: u64 = 10 * 60;
@@ -79,7 +79,7 @@ impl Room {
                 if known.is_some_and(|(_, client)| client.handle.mailbox.lost_since().is_some()) {
                     self.occupants.reattach(&input.from);
                 }
-                let presence = self.sanitized(stanza);
+                let presence = self.sanitized(input);
                 self.leave(&input.from, Some(&presence), &[], out);
                 Ok(())
             }
@@ -91,9 +91,12 @@ impl Room {
         }
     }
 
-    /// A client's presence without its `to` and without the elements that are reserved for the room.
-    fn sanitized(&self, stanza: &Stanza) -> Stanza {
-        stanza.rewrite().no_to().strip(&is_reserved_element).build()
+    /// A client's presence without its `to`, the elements that are reserved for the room, and a muted user's status.
+    fn sanitized(&self, input: &Incoming) -> Stanza {
+        let is_muted = self.affiliations.is_muted(&input.from.bare);
+        let is_dropped =
+            |child: &Child<'_>| is_reserved_element(child) || (is_muted && mutes::is_status(child));
+        input.stanza.rewrite().no_to().strip(&is_dropped).build()
     }
 
     /// §7.2: handles a join. A client that has already joined gets the room's state again (§17.3, rule 3).
@@ -198,12 +201,13 @@ impl Room {
         };
         let affiliation = self.affiliations.of(&account);
         let role = if self.affiliations.is_muted(&account) {
+            self.muted_nicks.remember(account.as_str(), nick);
             Role::Visitor
         } else {
             role.unwrap_or_else(|| role::initial(affiliation, config))
         };
         let (id, shows_jid) = (self.occupant_id(&account), config.shows_jids);
-        let presence = self.with_hats(&self.sanitized(&input.stanza), &account);
+        let presence = self.with_hats(&self.sanitized(input), &account);
         // All clients of an occupant share one occupant JID.
         let existing = self.occupants.get(key).map(|existing| existing.jid.clone());
         let from: FullJid = existing.unwrap_or_else(|| jid.clone());
@@ -282,11 +286,14 @@ impl Room {
         out.0.push(Effect::Answer(to.clone(), subject));
     }
 
-    /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
+    /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames. Otherwise, the one that a
+    /// muted user is held to.
     pub(crate) fn enforced_nick(&self, input: &Incoming) -> Option<(String, String)> {
         let entry = self.affiliations.get(input.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
-        let nick = entry?.nick.clone()?;
+        let Some(nick) = entry.and_then(|entry| entry.nick.clone()) else {
+            return self.muted_nick(input);
+        };
         let key = nick::key(&nick)?;
         Some((nick, key))
     }
@@ -333,6 +340,7 @@ impl Room {
             // Other clients share the look-alike nickname, so it keeps its spelling.
             codes = &[210];
         } else if before.nick() != nick {
+            self.check_not_muted(&input.from.bare)?;
             if !self.config.nick_changes || self.enforced_nick(input).is_some() {
                 return Err(nick_is_fixed());
             }

@@ -35,6 +35,7 @@ use crate::granted_roles::GrantedRoles;
 use crate::history::{History, delayed};
 use crate::message::RecentPrivate;
 use crate::moderation::Retraction;
+use crate::muted_nicks::MutedNicks;
 use crate::occupant::{Client, Forms, Occupant, Occupants};
 use crate::push::Wakeable;
 use crate::rate_limit::RateLimiter;
@@ -294,6 +295,7 @@ pub struct Room {
     /// The IQs that were forwarded to occupants and are not answered yet.
     pub(crate) forwarded: ForwardedRequests,
     pub(crate) recent_private: RecentPrivate,
+    pub(crate) muted_nicks: MutedNicks,
     /// When the cached presences were last dropped.
     caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
@@ -338,6 +340,7 @@ impl Room {
             is_destroyed: false,
             forwarded: ForwardedRequests::default(),
             recent_private: RecentPrivate::default(),
+            muted_nicks: MutedNicks::default(),
             caches_dropped_at: Timestamp::default(),
             policies_checked: None,
             followers_checked: false,

@@ -84,6 +84,7 @@ impl Task {
     /// members, subscribe, register, and reserve these nicknames.
     async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
+            room.check_muted_reservation(ranks)?;
             self.shared.check_new_members(room, ranks).await?;
             self.shared.check_new_subscribers(room, ranks).await?;
             self.check_registration(room, ranks).await?;

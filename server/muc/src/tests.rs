@@ -7,6 +7,7 @@ mod around;
 mod away;
 mod events;
 mod large;
+mod mutes;
 mod tables;
 
 use std::collections::VecDeque;

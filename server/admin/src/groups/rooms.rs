@@ -353,9 +353,8 @@ impl SharedGroups {
         let config = self.config.borrow().clone();
         let room = crate::acting::address(room)?.bare();
         let change = RoomChange {
-            fields: Vec::new(),
             affiliations: vec![(account.as_str().to_owned(), affiliation.to_owned())],
-            subscriptions: Vec::new(),
+            ..RoomChange::default()
         };
         let info = rooms::set(&*self.storage, &config, &self.changes, &room, change).await?;
         // The room's home may have failed before it stored the change.

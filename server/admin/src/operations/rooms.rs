@@ -6,6 +6,7 @@ use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::hooks::room_members;
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
@@ -26,6 +27,8 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<RoomOccupants>(),
     Entry::of::<RoomCreate>(),
     Entry::of::<RoomSet>(),
+    Entry::of::<RoomMute>(),
+    Entry::of::<RoomUnmute>(),
     Entry::of::<RoomDestroy>(),
 ];
 
@@ -51,7 +54,7 @@ inputs! {
         pub room: String,
     }
 
-    /// Lists the owners, admins, members and banned users of a room.
+    /// Lists the owners, admins, members, and banned and muted users of a room.
     pub struct RoomAffiliations {
         /// The room's address.
         pub room: String,
@@ -101,6 +104,22 @@ inputs! {
         pub affiliations: Vec<(String, String)>,
         /// Subscribes the host's accounts in `affiliations` to the room (MUC/Sub), or unsubscribes them if false.
         pub subscribe: Option<bool>,
+    }
+
+    /// Mutes a user in a room, whether or not the user is a member or is in the room now.
+    pub struct RoomMute {
+        /// The room's address.
+        pub room: String,
+        /// The user's real address, on any server.
+        pub jid: String,
+    }
+
+    /// Ends a user's mute in a room.
+    pub struct RoomUnmute {
+        /// The room's address.
+        pub room: String,
+        /// The user's real address, on any server.
+        pub jid: String,
     }
 
     /// Destroys a room, and returns its last state.
@@ -186,6 +205,7 @@ impl Operation for RoomOccupants {
             jid: one.account.to_string(),
             role: one.role.as_str().to_owned(),
             affiliation: one.affiliation.as_str().to_owned(),
+            muted: one.is_muted,
         });
         let all: Vec<OccupantInfo> = all.collect();
         Ok(slice(all, self.after.as_deref(), self.limit, |one| {
@@ -277,6 +297,62 @@ impl Operation for RoomSet {
         tracing::info!(%room, "room changed by command");
         Ok(info)
     }
+}
+
+impl Operation for RoomMute {
+    type Output = MuteInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-mute")
+        .on(Placement::Keeper)
+        .needs(Needs::Database)
+        .title("Mute user")
+        .success("The user was muted.");
+    concerns!(room);
+    audit!(room, jid);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        set_mute(context, &self.room, &self.jid, true).await
+    }
+}
+
+impl Operation for RoomUnmute {
+    type Output = MuteInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-unmute")
+        .on(Placement::Keeper)
+        .needs(Needs::Database)
+        .title("Unmute user")
+        .success("The user is no longer muted.");
+    concerns!(room);
+    audit!(room, jid);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        set_mute(context, &self.room, &self.jid, false).await
+    }
+}
+
+async fn set_mute(
+    context: &Context,
+    room: &str,
+    jid: &str,
+    muted: bool,
+) -> Result<MuteInfo, Failure> {
+    let room = named(room, &context.config)?;
+    let jid = acting::address(jid)?.bare_str().to_owned();
+    let accounts = context.accounts();
+    if !accounts.sessions.peers.all_support(FeatureLevel::V0_5) {
+        let what = "a member of the cluster runs a version that cannot mute by command";
+        return Err(Failure::new(FailureKind::Failed, what).hint("finish the upgrade first"));
+    }
+
+    let change = RoomChange {
+        mutes: vec![(jid.clone(), muted)],
+        ..RoomChange::default()
+    };
+    let info = set(context.storage(), &context.config, &accounts, &room, change).await?;
+    Ok(MuteInfo {
+        room: info.room,
+        jid,
+        muted,
+    })
 }
 
 impl Operation for RoomDestroy {
@@ -378,6 +454,9 @@ pub struct OccupantInfo {
     pub role: String,
     /// `owner`, `admin`, `member` or `none`.
     pub affiliation: String,
+    /// Whether the user is muted. A visitor of a moderated room need not be.
+    #[serde(default)]
+    pub muted: bool,
 }
 
 /// The affiliation of a user or a domain with a room.
@@ -385,14 +464,28 @@ pub struct OccupantInfo {
 pub struct AffiliationInfo {
     /// A bare JID or a domain.
     pub jid: String,
-    /// `owner`, `admin`, `member`, `outcast`, `pending` for an unapproved request, or `none` for a subscriber or a
-    /// reserved nickname.
+    /// `owner`, `admin`, `member`, `outcast`, `pending` for an unapproved request, or `none` for a subscriber, a
+    /// reserved nickname or a muted user.
     pub affiliation: String,
     /// The nickname that is reserved for it.
     pub nick: Option<String>,
     /// Whether it gets the room's events without joining (MUC/Sub).
     #[serde(default)]
     pub subscribed: bool,
+    /// Whether it is muted in the room.
+    #[serde(default)]
+    pub muted: bool,
+}
+
+/// Whether a user is muted in a room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct MuteInfo {
+    /// The room's address.
+    pub room: String,
+    /// The user's bare JID.
+    pub jid: String,
+    /// Whether the user is muted now.
+    pub muted: bool,
 }
 
 /// Parses the address of a room on one of this server's group chat services. The room need not exist.
@@ -469,8 +562,14 @@ async fn affiliations(
     room: &BareJid,
 ) -> Result<Vec<AffiliationInfo>, Failure> {
     let (_, mut all) = find(storage, room).await?;
-    all.retain(|one| one.affiliation != "none" || one.subscription.is_some() || one.nick.is_some());
+    all.retain(|one| {
+        one.affiliation != "none"
+            || one.subscription.is_some()
+            || one.nick.is_some()
+            || eider_muc::is_muted(one)
+    });
     let info = |one: RoomAffiliation| AffiliationInfo {
+        muted: eider_muc::is_muted(&one),
         jid: one.jid,
         affiliation: one.affiliation,
         nick: one.nick,

@@ -91,6 +91,8 @@ room-show {"request":"room","wanted":"show","room":"r@conference.one.example"}
 room-create {"request":"room","wanted":"create","room":"r@conference.one.example","owner":"a@one.example","fields":[["roomsecret","hunter2"]],"affiliations":[]}
 room-occupants {"request":"room-occupants","room":"r@conference.one.example","after":"a","limit":5}
 room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[["roomsecret","hunter2"]],"affiliations":[["b@x","member"]]}
+room-mute {"request":"room-mute","room":"r@conference.one.example","jid":"b@x"}
+room-unmute {"request":"room-unmute","room":"r@conference.one.example","jid":"b@x"}
 room-moderate {"request":"room-moderate","room":"r@conference.one.example","id":"1"}
 room-retract {"request":"room-retract","sender":"a@x","host":"one.example","reason":"spam"}
 room-clear-history {"request":"room-clear-history","room":"r@conference.one.example"}

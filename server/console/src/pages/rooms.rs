@@ -7,7 +7,8 @@ use eider_admin::operations::messages::MessageSend;
 use eider_admin::operations::pubsub::{PubsubDelete, PubsubList, PubsubPublish, PubsubShow};
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rooms::{
-    RoomAffiliations, RoomDestroy, RoomInfo, RoomList, RoomOccupants, RoomShow,
+    RoomAffiliations, RoomDestroy, RoomInfo, RoomList, RoomMute, RoomOccupants, RoomShow,
+    RoomUnmute,
 };
 use eider_admin::protocol::Failure;
 
@@ -117,9 +118,21 @@ fn settings(info: &RoomInfo) -> Section {
     Section::new("Settings", Details::new(rows)).class("card long-labels")
 }
 
-fn change_access(visit: &Visit, room: &str, jid: &str, affiliation: &str) -> Cell {
+fn change_access(visit: &Visit, room: &str, jid: &str, affiliation: &str, is_muted: bool) -> Cell {
+    let user = [("room", room), ("jid", jid)];
+    let mute = if is_muted {
+        visit.action("Unmute", RoomUnmute::NAME, &user)
+    } else if matches!(affiliation, "member" | "none") && jid.contains('@') {
+        visit.action("Mute", RoomMute::NAME, &user)
+    } else {
+        None
+    };
+
     let about = [("room", room), ("jid", jid), ("affiliation", affiliation)];
-    cell::buttons(jid, [visit.task("Change or ban", "room-access", &about)])
+    cell::buttons(
+        jid,
+        [mute, visit.task("Change or ban", "room-access", &about)],
+    )
 }
 
 async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
@@ -137,7 +150,7 @@ async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
                 text(&one.jid).link(visit.account_link(&one.jid)),
                 text(format::label(&one.role)),
                 cell::chosen(&AFFILIATIONS, &one.affiliation),
-                change_access(visit, room, &one.jid, &one.affiliation),
+                change_access(visit, room, &one.jid, &one.affiliation, one.muted),
             ]
         });
         Table::new(
@@ -164,11 +177,12 @@ async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
         let pages = visit.pages(&mut found, |one| one.jid.clone());
         // Hide the room's own address, which the room of a shared group has as its placeholder owner.
         let rows = found.iter().filter(|one| one.jid != room).map(|one| {
+            let mute = if one.muted { "Muted" } else { "" };
             [
                 people.remove(&one.jid).unwrap_or_else(|| text(&one.jid)),
-                cell::chosen(&AFFILIATIONS, &one.affiliation),
+                cell::chosen(&AFFILIATIONS, &one.affiliation).note(mute),
                 cell::optional(one.nick.clone()),
-                change_access(visit, room, &one.jid, &one.affiliation),
+                change_access(visit, room, &one.jid, &one.affiliation, one.muted),
             ]
         });
         let columns = ["Who", "Access", "Reserved nickname", ""];

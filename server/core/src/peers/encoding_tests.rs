@@ -317,6 +317,15 @@ fn room_orders(lines: &mut Lines) {
         room: bare("r@m"),
         order: Order::Admit("a@h".into()),
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Mute {
+            fields: Vec::new(),
+            affiliations: Vec::new(),
+            subscriptions: Vec::new(),
+            mutes: vec![("a@h".into(), true)],
+        },
+    });
 }
 
 fn accounts(lines: &mut Lines) {

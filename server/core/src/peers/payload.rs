@@ -49,6 +49,13 @@ pub enum Order {
     },
     /// Makes an account a member, unless it has an affiliation.
     Admit(String),
+    /// Like `Subscribe`, and also mutes (`true`) or unmutes accounts. Sent only if all members support `FeatureLevel::V0_5`.
+    Mute {
+        fields: Vec<(String, String)>,
+        affiliations: Vec<(String, String)>,
+        subscriptions: Vec<(String, Option<String>)>,
+        mutes: Vec<(String, bool)>,
+    },
 }
 
 /// A change to an account.

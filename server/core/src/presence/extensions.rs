@@ -56,6 +56,12 @@ impl From<RoomOrder> for Order {
         match order {
             RoomOrder::Admit(account) => Order::Admit(account),
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) if !change.mutes.is_empty() => Order::Mute {
+                fields: change.fields,
+                affiliations: change.affiliations,
+                subscriptions: change.subscriptions,
+                mutes: change.mutes,
+            },
             RoomOrder::Set(change) if change.subscriptions.is_empty() => {
                 Order::Set(change.fields, change.affiliations)
             }
@@ -81,7 +87,7 @@ impl From<Order> for RoomOrder {
             Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
                 fields,
                 affiliations,
-                subscriptions: Vec::new(),
+                ..RoomChange::default()
             }),
             Order::Subscribe {
                 fields,
@@ -91,6 +97,18 @@ impl From<Order> for RoomOrder {
                 fields,
                 affiliations,
                 subscriptions,
+                mutes: Vec::new(),
+            }),
+            Order::Mute {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
+            } => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
             }),
         }
     }
@@ -105,6 +123,8 @@ pub struct RoomChange {
     pub affiliations: Vec<(String, String)>,
     /// Accounts to subscribe to the room's messages (MUC/Sub) under a nickname, or to unsubscribe if there is none.
     pub subscriptions: Vec<(String, Option<String>)>,
+    /// Accounts to mute (`true`) or unmute. A cluster member of 0.4 does not understand these.
+    pub mutes: Vec<(String, bool)>,
 }
 
 /// A room that a user may include in an invitation link.

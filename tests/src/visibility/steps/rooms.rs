@@ -49,7 +49,9 @@ pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
 /// a nickname must be refused. This also sets the story's `$whom` to that member.
 fn stolen_name(life: &mut Life<'_>, step: Step) -> Option<String> {
     let people = life.model.rooms[step.room].people;
-    life.steal_name(|one| people[one].rank >= Rank::Member && step.pick.is_multiple_of(3))
+    // A muted user's join is not refused for its nickname, but gets the old one.
+    let steals = step.pick.is_multiple_of(3) && people[step.who].is_muted == MustNot;
+    life.steal_name(|one| people[one].rank >= Rank::Member && steals)
 }
 
 /// Adds an attempt to join or subscribe to the story. Returns the nickname, the password, and
@@ -251,6 +253,7 @@ pub async fn invite(life: &mut Life<'_>, step: Step) -> Result<()> {
         model.admits(who, id) & (requires_rank(life, Rank::Admin) | !room.is_members_only);
     let verdict = verdict & room.is_inside(who) & model.may_add(who, whom, id);
     let verdict = verdict & must_if(!model.has_policy_conflict(who, id));
+    let verdict = verdict & !room.people[who].is_muted;
     life.narrate("$who invites $whom to $room");
     let invitee = life.names.jid(whom);
     let x = format!("<x xmlns='{MUC}#user'><invite to='{invitee}'/></x>");

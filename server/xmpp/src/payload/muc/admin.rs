@@ -28,6 +28,9 @@ pub enum Change {
         /// The stated reason.
         reason: Option<String>,
     },
+    /// Mutes or unmutes an account, which need not be in the room. This extension is a change to the role `visitor` or
+    /// `participant` with a JID in place of the nickname.
+    Mute { jid: Jid, is_muted: bool },
     /// Changes the affiliation of a user, who is identified by JID (§17.4, rule 6).
     Affiliation {
         /// The user's address.
@@ -47,7 +50,7 @@ pub enum Error {
     #[error("invalid role or affiliation request")]
     Malformed,
     /// The address is not a valid JID: `jid-malformed`.
-    #[error("an affiliation change needs a valid JID")]
+    #[error("this change needs a valid JID")]
     Jid,
 }
 
@@ -95,21 +98,28 @@ pub fn changes(query: &Element) -> Result<Vec<Change>, Error> {
 fn change(item: &Element) -> Result<Change, Error> {
     let reason = item.child_text("reason", ns::MUC_ADMIN);
     let nick = item.attr("nick").map(str::to_owned);
+    let jid = || {
+        let jid = item.attr("jid").and_then(|jid| Jid::parse(jid).ok());
+        jid.ok_or(Error::Jid)
+    };
+    let is_by_jid = nick.is_none() && item.attr("jid").is_some();
+
     match (role(item)?, affiliation(item)?) {
+        (Some(role @ (Role::Visitor | Role::Participant)), None) if is_by_jid => Ok(Change::Mute {
+            jid: jid()?,
+            is_muted: role == Role::Visitor,
+        }),
         (Some(role), None) => Ok(Change::Role {
             nick: nick.ok_or(Error::Malformed)?,
             role,
             reason,
         }),
-        (None, Some(affiliation)) => {
-            let jid = item.attr("jid").and_then(|jid| Jid::parse(jid).ok());
-            Ok(Change::Affiliation {
-                jid: jid.ok_or(Error::Jid)?,
-                affiliation,
-                nick,
-                reason,
-            })
-        }
+        (None, Some(affiliation)) => Ok(Change::Affiliation {
+            jid: jid()?,
+            affiliation,
+            nick,
+            reason,
+        }),
         _ => Err(Error::Malformed),
     }
 }
@@ -120,7 +130,7 @@ pub struct Entry<'a> {
     /// The user's address.
     pub jid: Option<&'a str>,
     pub affiliation: Affiliation,
-    /// The role, in lists of roles.
+    /// The role in a list of roles. In a list of affiliations, `visitor` marks a muted user.
     pub role: Option<Role>,
     pub nick: Option<&'a str>,
     /// The reason for the role or affiliation.
@@ -167,6 +177,8 @@ mod tests {
             "",
             "<item/>",
             "<item nick='a' role='king'/>",
+            "<item role='visitor'/>",
+            "<item jid='a@b' role='moderator'/>",
             "<item jid='a@b' affiliation='king'/>",
             "<item nick='a' jid='a@b' role='none' affiliation='none'/>",
         ] {
