@@ -61,8 +61,8 @@ impl Acks {
         self.has_delayed_answer() && !self.is_count_awaited
     }
 
-    pub fn must_answer(&self, now: Instant) -> bool {
-        self.answer_at.is_some_and(|at| now >= at)
+    pub fn answer_at(&self) -> Option<Instant> {
+        self.answer_at
     }
 
     /// Makes one more answer due. A count that is still awaited gets another answer later.
@@ -98,16 +98,12 @@ impl Acks {
         self.next_request_at = None;
     }
 
-    pub fn must_request(&self, now: Instant) -> bool {
-        self.next_request_at.is_some_and(|at| now >= at)
+    pub fn next_request_at(&self) -> Option<Instant> {
+        self.next_request_at
     }
 
     pub fn start_request_timeout(&mut self, now: Instant) {
         self.requested_at = Some(now);
-    }
-
-    pub fn has_request_timed_out(&self, now: Instant, timeout: Duration) -> bool {
-        self.request_expires_at(timeout).is_some_and(|at| now >= at)
     }
 
     pub fn request_expires_at(&self, timeout: Duration) -> Option<Instant> {
@@ -116,11 +112,6 @@ impl Acks {
 
     pub fn on_request_answered(&mut self) {
         self.requested_at = None;
-    }
-
-    /// When the next delayed answer or scheduled request must be sent.
-    pub fn next_send_at(&self) -> Option<Instant> {
-        self.answer_at.into_iter().chain(self.next_request_at).min()
     }
 
     /// Forgets the server's requests, which the client can no longer answer.
@@ -162,11 +153,10 @@ mod tests {
         let mut acks = Acks::default();
         acks.on_request(0, 1);
         acks.delay_answer(now + SECOND);
-        assert!(!acks.must_answer(now));
-        assert!(acks.must_answer(now + SECOND));
+        assert_eq!(acks.answer_at(), Some(now + SECOND));
 
         acks.queue_answer();
-        assert_eq!(acks.next_send_at(), None);
+        assert_eq!(acks.answer_at(), None);
         assert_eq!(acks.take_due_answers(), 1);
         assert!(acks.on_handled(1));
     }
@@ -177,7 +167,7 @@ mod tests {
         let mut acks = Acks::default();
         acks.schedule_request(|| now);
         assert_eq!(acks.schedule_request(|| now + SECOND), now);
-        assert!(acks.must_request(now));
+        assert_eq!(acks.next_request_at(), Some(now));
     }
 
     #[test]
@@ -189,11 +179,12 @@ mod tests {
         acks.delay_answer(now);
         acks.schedule_request(|| now);
         acks.start_request_timeout(now);
-        assert!(acks.has_request_timed_out(now + SECOND, SECOND));
+        assert_eq!(acks.request_expires_at(SECOND), Some(now + SECOND));
 
         acks.on_detached();
         acks.on_new_stream();
-        assert_eq!(acks.next_send_at(), None);
+        assert_eq!(acks.answer_at(), None);
+        assert_eq!(acks.next_request_at(), None);
         assert_eq!(acks.request_expires_at(SECOND), None);
         assert!(!acks.has_due_answers());
         assert!(!acks.on_handled(1));

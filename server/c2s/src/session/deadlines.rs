@@ -1,15 +1,17 @@
-//! The times that a session waits for, and the time to which its one timer is set.
+//! The one list of a session's deadlines. It decides both what is due, and when the session's timer fires next.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::acks::Acks;
+
 /// The timer is set this far ahead if there is no deadline.
-pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(3_600);
+const IDLE_INTERVAL: Duration = Duration::from_secs(3_600);
 /// A deadline that has passed must not make the task spin.
 const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The end of a read pause and a retry only wake the task. The code that waits checks the time.
+/// The times that no other part of the session records.
 pub(super) struct Deadlines {
     timer_at: Instant,
     /// Set if the client has exceeded the rate of its traffic class.
@@ -71,56 +73,139 @@ impl Deadlines {
     pub fn forget_ping(&mut self) -> bool {
         self.ping_sent_at.take().is_some()
     }
+}
 
-    pub fn ping_expires_at(&self, timeout: Duration) -> Option<Instant> {
-        self.ping_sent_at.map(|at| at + timeout)
+/// What a session does at a certain time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Timer {
+    Expiry,
+    AppearOffline,
+    Hibernate,
+    /// Sends the delayed answer to the client's `<r/>`.
+    Answer,
+    /// Sends the server's `<r/>`.
+    Request,
+    WriteStall,
+    RequestTimeout,
+    /// Stops waiting for the answer to a ping, because the client cannot get the ping, or the server would not read the answer.
+    ForgetPing,
+    ProbeTimeout,
+    Probe,
+    ReadPause,
+    CatchUp,
+}
+
+impl Timer {
+    /// In the order in which they are handled. A handler may start or end the timers behind it.
+    pub const ALL: [Timer; 12] = [
+        Timer::Expiry,
+        Timer::AppearOffline,
+        Timer::Hibernate,
+        Timer::Answer,
+        Timer::Request,
+        Timer::WriteStall,
+        Timer::RequestTimeout,
+        Timer::ForgetPing,
+        Timer::ProbeTimeout,
+        Timer::Probe,
+        Timer::ReadPause,
+        Timer::CatchUp,
+    ];
+}
+
+/// The state of a session without a stream.
+#[derive(Clone, Copy)]
+pub(super) struct Detached {
+    pub expires_at: Instant,
+    pub appears_offline_at: Option<Instant>,
+    pub hibernates_at: Option<Instant>,
+    /// Whether a new stream waits to resume the session.
+    pub is_resuming: bool,
+}
+
+/// The state of a session with a stream.
+#[derive(Clone, Copy)]
+pub(super) struct Attached {
+    pub blocked_since: Option<Instant>,
+    pub last_read: Instant,
+    pub write_timeout: Duration,
+    /// Zero if clients are not probed.
+    pub probe_interval: Duration,
+    pub probe_timeout: Duration,
+    pub is_congested: bool,
+    pub holds_back_input: bool,
+}
+
+/// Everything that a session's deadlines follow from. It is built on the stack, so an idle session does not store it.
+pub(super) struct TimerInputs<'a> {
+    pub now: Instant,
+    pub deadlines: &'a Deadlines,
+    pub acks: &'a Acks,
+    pub detached: Option<Detached>,
+    pub attached: Option<Attached>,
+}
+
+impl TimerInputs<'_> {
+    /// A timer's deadline, if it applies now. One that cannot be acted on is left out, because it would stay in the past.
+    fn deadline(&self, timer: Timer) -> Option<Instant> {
+        let (own, acks) = (self.deadlines, self.acks);
+        match timer {
+            Timer::Expiry if self.detached?.is_resuming => None,
+            Timer::Expiry => Some(self.detached?.expires_at),
+            Timer::AppearOffline => self.detached?.appears_offline_at,
+            Timer::Hibernate => self.detached?.hibernates_at,
+
+            Timer::Answer => self.attached.and(acks.answer_at()),
+            Timer::Request => self.attached.and(acks.next_request_at()),
+            Timer::WriteStall => {
+                let attached = self.attached?;
+                Some(attached.blocked_since? + attached.write_timeout)
+            }
+            Timer::RequestTimeout => acks.request_expires_at(self.attached?.write_timeout),
+
+            Timer::ForgetPing if self.attached?.can_answer_ping() => None,
+            Timer::ForgetPing => own.ping_sent_at,
+            Timer::ProbeTimeout if !self.attached?.can_answer_ping() => None,
+            Timer::ProbeTimeout => Some(own.ping_sent_at? + self.attached?.probe_timeout),
+            Timer::Probe => self.probe_at(self.attached?),
+
+            // These only wake the task, and the code that waits may not run then.
+            Timer::ReadPause => own.read_paused_until.filter(|at| *at > self.now),
+            Timer::CatchUp => own.catch_up_retry_at.filter(|at| *at > self.now),
+        }
     }
 
-    /// When the timer must fire next, given the nearest of the session's other deadlines.
-    pub fn next_wake(&self, now: Instant, other: Instant) -> Instant {
-        // A congested session does not read, and so does not clear a pause that is over.
-        let own = [self.read_paused_until, self.catch_up_retry_at];
-        let ahead = own.into_iter().flatten().filter(|at| *at > now);
-        ahead.fold(other, Instant::min).max(now + MIN_INTERVAL)
+    fn probe_at(&self, attached: Attached) -> Option<Instant> {
+        if attached.probe_interval.is_zero() {
+            None
+        } else if attached.is_congested {
+            // A client that has not read its output is not probed. The end of that sets no timer, so check again later.
+            Some(self.now + attached.probe_interval)
+        } else if self.deadlines.ping_sent_at.is_some() {
+            None
+        } else {
+            Some(attached.last_read + attached.probe_interval)
+        }
+    }
+
+    pub fn is_due(&self, timer: Timer) -> bool {
+        self.deadline(timer).is_some_and(|at| at <= self.now)
+    }
+
+    /// When the session's timer must fire next.
+    pub fn next_wake(&self) -> Instant {
+        let all = Timer::ALL.into_iter();
+        let deadlines = all.filter_map(|timer| self.deadline(timer));
+        let nearest = deadlines.fold(self.now + IDLE_INTERVAL, Instant::min);
+        nearest.max(self.now + MIN_INTERVAL)
+    }
+}
+
+impl Attached {
+    fn can_answer_ping(self) -> bool {
+        !self.is_congested && !self.holds_back_input
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const SECOND: Duration = Duration::from_secs(1);
-
-    #[test]
-    fn a_retry_time_that_has_passed_does_not_wake_the_session_again() {
-        let now = Instant::now();
-        let retry_at = now + SECOND;
-        let idle = now + IDLE_INTERVAL;
-        let mut deadlines = Deadlines::new(now);
-        deadlines.delay_catch_up(retry_at);
-        assert!(deadlines.is_catch_up_delayed(|| now));
-        assert_eq!(deadlines.next_wake(now, idle), retry_at);
-
-        assert!(!deadlines.is_catch_up_delayed(|| retry_at));
-        assert_eq!(deadlines.next_wake(retry_at, idle), idle);
-    }
-
-    #[test]
-    fn the_end_of_a_read_pause_wakes_the_session() {
-        let now = Instant::now();
-        let until = now + SECOND;
-        let mut deadlines = Deadlines::new(now);
-        deadlines.pause_reading(until);
-        assert!(deadlines.is_reading_paused(|| now));
-        assert!(!deadlines.is_reading_paused(|| until));
-        let idle = now + IDLE_INTERVAL;
-        assert_eq!(deadlines.next_wake(now, idle), until);
-        assert_eq!(deadlines.next_wake(until, idle), idle);
-    }
-
-    #[test]
-    fn an_overdue_deadline_does_not_make_the_task_spin() {
-        let now = Instant::now();
-        assert_eq!(Deadlines::new(now).next_wake(now, now), now + MIN_INTERVAL);
-    }
-}
+mod tests;

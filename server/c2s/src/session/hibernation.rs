@@ -74,14 +74,6 @@ impl Session {
         (!self.client_state.is_inactive()).then_some(at)
     }
 
-    /// The next deadline of a disconnected session.
-    pub(super) fn waiting_deadline(&self, detached_at: Instant) -> Instant {
-        let hibernates_at = self.hibernates_at(detached_at);
-        let next = hibernates_at.unwrap_or_else(|| self.expires_at(detached_at));
-        self.appears_offline_at(detached_at)
-            .map_or(next, |at| at.min(next))
-    }
-
     /// When contacts start to see a disconnected session as offline. `None` if they never do, or do so already.
     pub(super) fn appears_offline_at(&self, detached_at: Instant) -> Option<Instant> {
         let config = self.parts.config.borrow().clone();

@@ -61,7 +61,7 @@ impl Session {
         let since = since.unwrap_or_default().saturating_sub(self.prior_wait);
         self.set_waiting(since.as_secs(), (since + self.resume_time()).as_secs());
         self.note_waiting_changed();
-        self.wake_at(self.waiting_deadline(now));
+        self.wake_at(now);
     }
 
     /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that the server's `h` includes all
@@ -70,6 +70,8 @@ impl Session {
         let Some(resume) = self.pending_resume.take() else {
             return Progress::None;
         };
+        // The session could not expire while the stream waited. If the resumption fails, it can again.
+        self.wake_at(Instant::now());
         self.end_hibernation();
         match *resume {
             // In these two cases the stream is put back, so that `finish` tells it that the resumption failed.
