@@ -174,7 +174,7 @@ impl OwedMessages {
         };
         let stored = Stored {
             owner,
-            position: row.pos.0,
+            position: row.pos,
             archived: row.flags.archived,
             debt: true,
         };

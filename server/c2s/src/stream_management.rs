@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eider_core::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
-use eider_storage::Timestamp;
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::delay::Delay;
@@ -48,7 +48,7 @@ impl Sent {
     pub(crate) fn into_delivery(self) -> Option<Delivery> {
         Some(Delivery {
             stanza: Stanza::parse_stored(self.bytes).ok()?,
-            debt: self.debt,
+            debt: self.debt.map(Position),
             origin: self.origin,
             position: 0,
             step: 0,
@@ -76,7 +76,7 @@ impl From<Delivery> for Sent {
     fn from(delivery: Delivery) -> Sent {
         Sent {
             bytes: delivery.stanza.into_bytes(),
-            debt: delivery.debt,
+            debt: delivery.debt.map(|position| position.0),
             origin: delivery.origin,
             at: eider_base::clock::timestamp(),
         }
@@ -270,7 +270,7 @@ mod tests {
     fn delivery(debt: i64) -> Delivery {
         let bytes = Bytes::from_static(b"<message to='a@b/c'><body>x</body></message>");
         Delivery {
-            debt: Some(debt),
+            debt: Some(Position(debt)),
             ..Delivery::direct(Stanza::parse_stored(bytes).expect("well-formed"))
         }
     }

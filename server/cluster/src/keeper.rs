@@ -284,8 +284,8 @@ impl KeeperElection {
                     KeeperLocation::Here => tracing::info!("this member is the keeper"),
                     KeeperLocation::There(link) => {
                         let up = self.up.borrow();
-                        let duties = up.iter().find(|(_, run)| **run == link.peer);
-                        let member = duties.map(|(member, _)| member.to_string());
+                        let keeper = up.iter().find(|(_, run)| **run == link.peer);
+                        let member = keeper.map(|(member, _)| member.to_string());
                         tracing::info!(member, "another member is the keeper");
                     }
                 }

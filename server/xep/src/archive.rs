@@ -376,7 +376,7 @@ impl Archives {
             request.session.fetches_owed() && request.session.account == Some(request.owner);
         let delivery = |row: &ArchivedRow| {
             Some(Delivery {
-                debt: (counts_as_delivery && row.flags.debt).then_some(row.pos.0),
+                debt: (counts_as_delivery && row.flags.debt).then_some(row.pos),
                 ..Delivery::answer(self.result(request, query, row)?)
             })
         };

@@ -153,7 +153,7 @@ impl Session {
         }
         match (self.sm.as_mut(), delivery.debt) {
             (Some(sm), _) => sm.push(delivery),
-            (None, Some(debt)) => self.pay_when_written(debt),
+            (None, Some(debt)) => self.pay_when_written(debt.0),
             (None, None) => {}
         }
         self.note_progress();

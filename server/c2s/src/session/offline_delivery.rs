@@ -108,7 +108,7 @@ impl Session {
         match (ledger_state, delivery.debt) {
             // Earlier messages already wait in storage for this session, so this one can be read from there after them.
             (Some((true, _)), Some(debt)) if self.leave_in_storage(&delivery) => {
-                self.on_left_in_storage(debt)
+                self.on_left_in_storage(debt.0)
             }
             // Every owed message already has a holder, and neither the ledger nor a marker says that one was left for this
             // session. The catch-up is therefore cancelled, and nothing has to wait for it. No message is lost, because the need
@@ -134,8 +134,7 @@ impl Session {
     /// false if the stanza is not an unpaid message that was sent directly to the account, or if too many are left already.
     pub(super) fn leave_in_storage(&self, delivery: &Delivery) -> bool {
         let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
-        let leave =
-            |entry: Option<&mut Entry>| Some(entry?.ledger.leave(Position(debt?), self.handle.key));
+        let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
@@ -297,7 +296,7 @@ impl Session {
             if fetched.contains(&owed.position) {
                 continue;
             }
-            let debt = Some(owed.position);
+            let debt = Some(Position(owed.position));
             self.send_or_hold(Delivery {
                 debt,
                 ..Delivery::direct(owed.stanza)
@@ -323,7 +322,7 @@ impl Session {
     fn send_waiting_before(&mut self, position: i64) {
         let is_before = |queued: &Queued| match queued {
             Queued::Owed(left) => *left <= position,
-            Queued::Stanza(delivery) => delivery.debt.is_some_and(|debt| debt < position),
+            Queued::Stanza(delivery) => delivery.debt.is_some_and(|debt| debt.0 < position),
         };
         let Some(last) = self.behind_catch_up.iter().rposition(is_before) else {
             return;

@@ -94,7 +94,7 @@ pub struct Incoming<'a> {
 pub struct Stored {
     pub owner: AccountId,
     /// The row's position in that account's archive.
-    pub position: i64,
+    pub position: Position,
     /// Whether archive queries see it. Only then does the message get a stanza-id.
     pub archived: bool,
     /// Whether it is a delivery debt, which remains until a client acknowledges it.
@@ -150,7 +150,7 @@ impl LocalDelivery {
                 .find(|(row, _)| row.outgoing == outgoing)
                 .map(|(row, position)| Stored {
                     owner: row.owner,
-                    position: position.0,
+                    position: *position,
                     archived: row.archived,
                     debt: row.debt,
                 })
@@ -250,7 +250,7 @@ impl LocalDelivery {
         let Some(stored) = stored.filter(|stored| stored.archived) else {
             return stanza.clone();
         };
-        let id = self.ids.encode(stored.owner, stored.position);
+        let id = self.ids.encode(stored.owner, stored.position.0);
         let element = stanza_id::fragment(by, &id);
         stanza.rewrite().append(&element).build()
     }
@@ -394,7 +394,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     let debt = incoming
         .stored
         .filter(|stored| stored.debt)
-        .map(|stored| Position(stored.position));
+        .map(|stored| stored.position);
     let mut targets = targets(&entry.sessions, incoming);
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
         // None of the chosen sessions is connected, so the connected ones with the highest priority get the message too.
@@ -414,7 +414,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         }
 
         let delivery = Delivery {
-            debt: debt.map(|position| position.0),
+            debt,
             ..Delivery::direct(stanza.clone())
         };
         match handle.mailbox.push(delivery) {
@@ -528,7 +528,7 @@ fn received_carbons(
         let copy = carbons::received(stanza, &handle.bare, &handle.full);
         let debt = if handle.takes_messages() { debt } else { None };
         let copy = Delivery {
-            debt: debt.map(|position| position.0),
+            debt,
             ..Delivery::copy(copy)
         };
         if handle.mailbox.push(copy).is_ok() && debt.is_some() {

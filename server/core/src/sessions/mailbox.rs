@@ -174,7 +174,7 @@ impl Inner {
         }
         match (delivery.debt, delivery.origin) {
             (Some(position), Origin::Direct) if self.must_read_storage || !fits => {
-                Err(self.leave_in_storage(position))
+                Err(self.leave_in_storage(position.0))
             }
             _ if fits => {
                 match delivery.origin {

@@ -38,7 +38,7 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
         carbons: false,
         stored: Some(Stored {
             owner: OWNER,
-            position,
+            position: Position(position),
             archived: true,
             debt: true,
         }),

@@ -1,6 +1,6 @@
 //! A stanza on its way to a client, with the reason why it is sent.
 
-use eider_storage::Timestamp;
+use eider_storage::{Position, Timestamp};
 use eider_xmpp::stanza::Stanza;
 
 use super::STANZA_OVERHEAD_BYTES;
@@ -30,7 +30,7 @@ pub struct Delivery {
     /// The stanza as it will be written.
     pub stanza: Stanza,
     /// The message's position in the account's archive, if it stays stored for delivery until a client acknowledges it.
-    pub debt: Option<i64>,
+    pub debt: Option<Position>,
     /// Decides what happens if the stanza cannot be delivered.
     pub origin: Origin,
     /// The position in the sending room's archive, or 0 if there is none.

@@ -28,7 +28,7 @@ fn message_of_size(body: usize) -> Stanza {
 /// An owed message at this archive position. Two of them fit into the mailbox.
 fn stored_message(position: i64) -> Delivery {
     Delivery {
-        debt: Some(position),
+        debt: Some(eider_storage::Position(position)),
         ..Delivery::direct(message_of_size(1_500))
     }
 }
