@@ -117,6 +117,39 @@ async fn promtool_accepts_the_rules_and_the_dashboard_queries() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_permanent_error_is_a_finding_and_holds_up_nothing_else() -> Result<()> {
+    let options = format!("{}\nalerts.interval_seconds = 1\n[federation]", gateway());
+    let server = Server::start(Kind::Eider, &options)?;
+    let users = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    database.execute_batch(
+        "CREATE TRIGGER refuse BEFORE INSERT ON session_record
+         WHEN NEW.account = (SELECT id FROM account WHERE localpart = 'anna')
+         BEGIN SELECT RAISE(ABORT, 'refused'); END",
+    )?;
+
+    // A session gets a record once a gateway sees its presence.
+    let _gateway = connect_gateway(&server).await?;
+    let directed = b"<presence to='somebody@gateway.localhost'/>";
+    let mut anna = online(&server, "anna").await?;
+    anna.send(directed).await?;
+    until_within(TIMEOUT, "`eider check` reports the error", async || {
+        let findings = Value::from(server.json_rows(&["check"])?).to_string();
+        Ok(findings.contains("could not write session records"))
+    })
+    .await?;
+
+    let mut bert = online(&server, "bert").await?;
+    bert.send(directed).await?;
+    let records = "SELECT count(*) FROM session_record";
+    until_within(TIMEOUT, "the next record is written", async || {
+        Ok(database.query_row(records, [], |row| row.get::<_, i64>(0))? == 1)
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_alert_waits_for_an_offline_recipient_and_outlasts_a_restart() -> Result<()> {
     const ALERT: &str = "component-disconnected";
     let options = "hosts = [{ name = 'localhost', max_accounts = 2, admins = ['anna@localhost', 'bert@localhost'] }]\n\

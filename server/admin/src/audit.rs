@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
-use eider_base::{clock, random, tasks};
+use eider_base::{clock, random, retry, tasks};
 use eider_config::Config;
 use eider_net::access::Windows;
 use eider_storage::{AuditEntry, Error, Storage, Timestamp};
@@ -74,7 +74,10 @@ impl Backlog {
     async fn flush(self: Arc<Self>, storage: Arc<dyn Storage>) {
         let mut next = self.0.lock().front().cloned();
         while let Some(entry) = next {
-            while storage.audit_put(&entry).await.is_err() {
+            // An entry that the database refuses stays only in the server's log.
+            while let Err(error) = storage.audit_put(&entry).await
+                && retry::should_retry("store an audit entry", &error)
+            {
                 sleep(RETRY_INTERVAL).await;
             }
             let mut waiting = self.0.lock();

@@ -270,6 +270,8 @@ metrics! {
     pub strangers_reached: Counter = counter,
     /// Panics caught. Each one closed a session or discarded the in-memory state of a room.
     pub panics: Counter = counter,
+    /// Seconds since this kind of background work last failed with an error that a retry cannot fix. Absent if it never did.
+    permanent_error_age_seconds: Sampled = sampled(&["work"]) => Min,
     /// Login attempts, by SASL mechanism (or `web`) and outcome: success, refused, throttled, forbidden, aborted or unavailable.
     logins: Family<TwoLabels, Counter> = family(&["mechanism", "outcome"]),
     /// Sessions closed, by reason.
@@ -501,6 +503,10 @@ impl Metrics {
         self.families.sampled.iter().for_each(Sampled::clear);
         for sampler in samplers.iter() {
             sampler(self);
+        }
+        for (work, age) in crate::retry::permanent_errors() {
+            let seconds = age.as_secs() as f64;
+            self.permanent_error_age_seconds.set(&[work], seconds);
         }
         self.show_process();
         let mut text = String::with_capacity(32 * 1024);

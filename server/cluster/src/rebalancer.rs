@@ -14,12 +14,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::retry;
 use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
-use raft_store::{Expect, WriteOutcome};
+use raft_store::{Error, Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -154,7 +155,10 @@ impl Rebalancer {
         let outcome = put.await;
         // The barrier makes the next snapshot at least as new as this write.
         let _ = store.read_barrier(deadline).await;
-        if outcome.is_err() {
+        if let Err(error) = &outcome {
+            if matches!(error, Error::TooLarge { .. } | Error::TooMany { .. }) {
+                retry::report_permanent("write the slot table", error);
+            }
             sleep(RETRY).await;
         }
         matches!(outcome, Ok(WriteOutcome::Written(_)))

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use eider_base::retry;
 use eider_base::slots::{ALL_SLOTS, CloseCounts, DOMAIN_SLOTS, Run, SLOTS, Slot};
 use serde::{Deserialize, Serialize};
 
@@ -121,10 +122,9 @@ impl Table {
             let longest = self.pins.iter().max_by_key(|(_, (_, name))| name.len());
             match longest {
                 Some((&slot, (_, name))) if bytes.len() > RECORD_BYTES_MAX => {
-                    tracing::error!(
-                        name,
-                        "unpinning a name, because the slot table is too large to store"
-                    );
+                    let error =
+                        format!("the slot table is too large to store, so {name} is unpinned");
+                    retry::report_permanent("keep all pins", &error);
                     self.pins.remove(&slot);
                 }
                 _ => return bytes,

@@ -15,7 +15,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_storage::{
@@ -317,7 +317,10 @@ impl Task {
                 to.mailbox.half_empty().await;
                 loop {
                     match read(&*shared.storage, id, Position(read_position.position)).await {
-                        Ok(missed) => return missed,
+                        Ok(missed) => return Work::Read(to.clone(), missed),
+                        Err(error) if !retry::should_retry("read missed room messages", &error) => {
+                            return Work::Event(Event::Lost(to.clone()));
+                        }
                         Err(error) => {
                             tracing::warn!(room = %jid, %error, "cannot read a client's missed room messages; retrying");
                             tokio::time::sleep(RETRY_DELAY).await;
@@ -326,12 +329,8 @@ impl Task {
                 }
             };
             // This task holds references that a shutdown waits for, so it must be cancellable.
-            if let Some(missed) = shared.closing.run_until_cancelled(reading).await {
-                let job = Job {
-                    work: Work::Read(to, missed),
-                    done: None,
-                };
-                shared.enqueue(&jid, job).await;
+            if let Some(work) = shared.closing.run_until_cancelled(reading).await {
+                shared.enqueue(&jid, Job { work, done: None }).await;
             }
         });
     }

@@ -13,6 +13,7 @@
 
 use std::collections::BTreeSet;
 
+use eider_base::retry;
 use eider_storage::{PubsubEvent, PubsubPendingNode, PubsubRelation, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -438,6 +439,7 @@ pub(crate) async fn store_progress<'s>(
 ) {
     let mut is_logged = false;
     while let Err(error) = store().await {
+        retry::report_if_permanent("store the progress of pubsub notifications", &error);
         if !is_logged {
             tracing::warn!(%error, "cannot store the progress of pubsub notifications; retrying");
             is_logged = true;

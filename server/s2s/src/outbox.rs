@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use eider_base::fault::Point;
-use eider_base::{clock, fault};
+use eider_base::{clock, fault, retry};
 use eider_core::sessions::federation::{InboundRoute, Outbound};
-use eider_storage::{OutboxMessage, Storage};
+use eider_storage::{Error, OutboxMessage, Storage};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::stanza::Stanza;
 use futures_util::StreamExt as _;
@@ -48,7 +48,10 @@ pub async fn read(
 ) -> Option<Page> {
     // The storage returns the messages after the given number.
     let reading = storage.outbox_read(ours, theirs, from - 1, PAGE_MESSAGES, PAGE_BYTES);
-    let warn = |error: &_| tracing::warn!(%error, "cannot read the outbox, will retry");
+    let warn = |error: &Error| {
+        retry::report_if_permanent("read the outbox", error);
+        tracing::warn!(%error, "cannot read the outbox, will retry");
+    };
     let read = reading.await.inspect_err(warn).ok()?;
     let mut page = Page {
         found: Vec::with_capacity(read.len()),
@@ -123,13 +126,15 @@ impl PendingDeletes {
     }
 
     /// Deletes the messages scheduled so far. Returns false if some remain. Cancel-safe: the numbers stay listed until their
-    /// deletion is committed.
+    /// deletion is committed. After a permanent error they are dropped, so those messages may be sent again.
     pub async fn write(&self, storage: &dyn Storage) -> bool {
         let _guard = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
         for batch in numbers.chunks(DELETE_BATCH_MAX) {
             // The empty list is that of whole ranges to clear. Only single rows are deleted here.
-            if let Err(error) = storage.outbox_clear(&[], batch).await {
+            if let Err(error) = storage.outbox_clear(&[], batch).await
+                && retry::should_retry("delete delivered messages from the outbox", &error)
+            {
                 tracing::warn!(%error, "cannot delete delivered messages from the outbox, will retry");
                 return false;
             }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use eider_admin::audit;
-use eider_base::{clock, tasks};
+use eider_base::{clock, retry, tasks};
 use eider_cluster::recovery::{INTERVAL, Progress, Recovered, Renewal, Renewer, Watch};
 use eider_cluster::{Joined, LeaseCheck, LocalStateProbe};
 use eider_config::Cluster;
@@ -193,7 +193,9 @@ async fn report(member: Arc<Member>, cluster: ClusterId, recovery: KnownRecovery
     }
     let arguments = serde_json::json!({ "cluster": cluster.to_string(), "replaces": ClusterId(lost).to_string() });
     let entry = audit::server_entry("cluster-recover", arguments, at);
-    while member.storage.audit_put(&entry).await.is_err() {
+    while let Err(error) = member.storage.audit_put(&entry).await
+        && retry::should_retry("store an audit entry", &error)
+    {
         sleep(INTERVAL).await;
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use eider_admin::accounts;
 use eider_admin::runtime::reload::Reloader;
+use eider_base::retry;
 use eider_config::Secret;
 use eider_core::account::changes::{AccountChanges, Change, Error};
 use eider_storage::Storage;
@@ -43,6 +44,9 @@ pub(super) async fn create(storage: &dyn Storage, changes: &AccountChanges, relo
             Ok(true) => return tracing::info!(account = address, "created the first account"),
             Ok(false) => return,
             Err(Error::Storage(error)) => {
+                if !retry::should_retry("create the first account", &error) {
+                    return;
+                }
                 tracing::warn!("cannot create the first account yet, will retry: {error}");
                 tokio::time::sleep(RETRY).await;
             }

@@ -35,7 +35,7 @@ recipients = ['admin@localhost']
 interval_seconds = 1
 window_seconds = 12
 clear_seconds = 15
-thresholds = { cluster-recovered = 60, commits-slow = 1000, logins-failing = 5 }
+thresholds = { cluster-recovered = 60, commits-slow = 1000, logins-failing = 5, permanent-error = 15 }
 [alerts.for_seconds]
 ";
 const USERS: [&str; 7] = ["admin", "u0", "u1", "u2", "u3", "u4", "u5"];
@@ -335,6 +335,18 @@ async fn faults_of_the_database(setup: &mut Setup) -> Result<()> {
         let fault = async |setup: &Setup, on: bool| setup.on_commit(on.then_some(statement));
         setup.fire_and_clear(alert, fault).await?;
     }
+    let refuse_audit = async |setup: &Setup, on: bool| {
+        if on {
+            setup.sql("ALTER TABLE audit_entry ADD CONSTRAINT refuse CHECK (false) NOT VALID")?;
+            command(&setup.cluster.members[0], "reload").await?;
+        } else {
+            setup.sql("ALTER TABLE audit_entry DROP CONSTRAINT refuse")?;
+        }
+        anyhow::Ok(())
+    };
+    setup
+        .fire_and_clear("permanent-error", refuse_audit)
+        .await?;
     setup.cluster.database.database("older")?;
     let misdirect = async |setup: &Setup, on: bool| {
         let (port, name) = (

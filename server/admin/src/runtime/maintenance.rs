@@ -7,7 +7,7 @@ pub(crate) mod retention;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::clock;
+use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch};
 use eider_storage::{AccountId, Error, Storage, Timestamp};
 use futures_util::future::BoxFuture;
@@ -203,6 +203,7 @@ where
 
 fn rows_or_warn(what: &str, result: Result<u64, Error>) -> u64 {
     result.unwrap_or_else(|error| {
+        retry::report_if_permanent("maintain the database", &error);
         tracing::warn!(%error, "database maintenance: {what} failed and will be retried");
         0
     })

@@ -218,6 +218,17 @@ pub const CONDITIONS: &[Condition] = &[
         remedy: "Find out why the members were lost, and run `eider cluster status` to see whether all are back.",
     },
     Condition {
+        name: "permanent-error",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_permanent_error_age_seconds"),
+        by: Some("work"),
+        trigger: Trigger::Below(3_600),
+        seconds: 0,
+        summary: "The server could not {subject}, because of an error that a retry cannot fix.",
+        remedy: "Look for \"permanent error\" in the log, which gives the cause.",
+    },
+    Condition {
         name: "members-partitioned",
         severity: Urgency::Warning,
         scope: Scope::Cluster,

@@ -21,6 +21,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use eider_base::retry;
 use eider_core::sessions::control::Control;
 use eider_core::sessions::ledger::Holders;
 use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
@@ -243,6 +244,7 @@ impl Session {
                 }
             }
             Err(error) => {
+                retry::report_if_permanent("read offline messages", &error);
                 tracing::warn!(jid = %self.handle.full, %error, "cannot read offline messages, retrying");
                 let at = Instant::now() + RETRY_AFTER;
                 self.deadlines.delay_catch_up(at);

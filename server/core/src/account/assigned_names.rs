@@ -10,6 +10,7 @@ use std::slice;
 use std::time::Duration;
 
 use eider_base::errors::storage_error;
+use eider_base::retry;
 use eider_storage::{AccountId, AssignedName, Error, Profile, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -189,7 +190,9 @@ pub(crate) async fn without_taken_nick(
 
 /// Decides whether the names that version 0.2 has stored were assigned or chosen.
 pub async fn classify_old_names(storage: &dyn Storage) {
-    while let Err(error) = classify_all(storage).await {
+    while let Err(error) = classify_all(storage).await
+        && retry::should_retry("classify old display names", &error)
+    {
         tracing::debug!(%error, "cannot classify the display names of an older version");
         tokio::time::sleep(CLASSIFY_RETRY_DELAY).await;
     }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use eider_base::retry;
 use eider_storage::{Error, HookCursor, HookEvent, HookEventHead};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
@@ -199,7 +200,8 @@ pub(super) async fn run(shared: Arc<Shared>, hook: Arc<Running>, queue: Queue) {
         }
         if !delivery.is_responsible() {
             progress = Progress::default();
-        } else if delivery.advance(&mut progress).await.is_err() {
+        } else if let Err(error) = delivery.advance(&mut progress).await {
+            retry::report_if_permanent("read or delete the events of a hook", &error);
             // The health check reports a database outage.
             tokio::time::sleep(POLL_INTERVAL * 4).await;
         }

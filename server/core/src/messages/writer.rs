@@ -25,6 +25,7 @@ use std::time::Duration;
 use eider_base::fault;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
+use eider_base::retry;
 use eider_storage::{
     AccountId, Commit, CommitError, NewMessage, OutboxRow, Position, Storage, Unknown, Watermark,
 };
@@ -406,10 +407,13 @@ impl WriterTask {
                 warn!(%error, messages = batch.messages.len(), "cannot store messages in the database");
                 self.metrics.commit_failures.inc();
 
-                let may_retry = may_succeed_later(&error) && !self.queue.is_closed();
+                retry::report_if_permanent("store messages", &error);
+
+                let is_open = !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
-                let (retried, refused): (Vec<_>, Vec<_>) =
-                    messages.partition(|one| may_retry && one.must_stay_queued());
+                let (retried, refused): (Vec<_>, Vec<_>) = messages.partition(|one| {
+                    is_open && one.must_stay_queued() && may_succeed_later(one, &error)
+                });
                 let is_settled = retried.is_empty();
                 self.queue.refused.inc_by(refused.len() as u64);
                 refuse(refused, &error);
@@ -528,6 +532,9 @@ impl WriterTask {
                         "the transaction was not committed".into(),
                     ));
                 }
+                Err(error) if !retry::should_retry("determine the outcome of a commit", &error) => {
+                    return Err(error);
+                }
                 Err(error) => {
                     error!(%error, "cannot determine the outcome of a commit yet; retrying")
                 }
@@ -564,9 +571,11 @@ fn refuse(messages: Vec<Submission>, error: &eider_storage::Error) {
     }
 }
 
-/// Whether the same commit could succeed later. A full disk is among the `Other` errors.
-fn may_succeed_later(error: &eider_storage::Error) -> bool {
-    error.is_transient() || matches!(error, eider_storage::Error::Other(_))
+/// Whether a message of a failed commit could be stored later. A refused statement may be due to another message of the batch. If
+/// it is due to this one, every batch with it fails, so it is retried only briefly.
+fn may_succeed_later(submission: &Submission, error: &eider_storage::Error) -> bool {
+    let is_refusal = matches!(error, eider_storage::Error::Other(_));
+    error.is_transient() || (is_refusal && submission.since.elapsed() < WAIT_MAX)
 }
 
 fn watermark(paid: &Acknowledged) -> Watermark {

@@ -15,6 +15,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::retry;
 use eider_base::slots::Slots;
 use eider_storage::{AccountId, SessionRecord, Timestamp};
 use eider_xmpp::jid::Jid;
@@ -159,6 +160,8 @@ impl Presence {
                 let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
                 match this.leftover_records(is_wanted).await {
                     Ok(read) => (leftover, slots) = (read, Slots::new()),
+                    // No record is written while this reads, so it must end.
+                    Err(error) if !retry::should_retry("read session records", &error) => break,
                     Err(_) => sleep(RETRY_DELAY).await,
                 }
             }
@@ -247,7 +250,9 @@ impl Presence {
                 if updated.is_empty() && removed.is_empty() {
                     continue;
                 }
-                while let Err(error) = self.storage.session_records_set(&updated, &removed).await {
+                while let Err(error) = self.storage.session_records_set(&updated, &removed).await
+                    && retry::should_retry("write session records", &error)
+                {
                     tracing::warn!(%error, "cannot write session records; retrying");
                     // A failing database must not hold up initial presence, so release all waiters, including those that arrive
                     // before the retry.
@@ -315,11 +320,8 @@ impl Presence {
                 if !self.is_served(&jid) {
                     continue;
                 }
-                let own = loop {
-                    match self.load_stored_account(&jid.bare()).await {
-                        Ok(own) => break own,
-                        Err(_) => sleep(RETRY_DELAY).await,
-                    }
+                let Some(own) = self.load_lost_account(&jid).await else {
+                    continue;
                 };
                 // A new account with the same name has other contacts.
                 let is_same_account = own
@@ -350,6 +352,19 @@ impl Presence {
                 self.records.change(jid, record.account);
             }
         })
+    }
+
+    /// Waits while the database is unavailable. Returns `None` after a permanent error.
+    async fn load_lost_account(&self, session: &Jid) -> Option<AccountData> {
+        loop {
+            match self.load_stored_account(&session.bare()).await {
+                Ok(own) => return Some(own),
+                Err(error) if !retry::should_retry("announce a lost session", &error) => {
+                    return None;
+                }
+                Err(_) => sleep(RETRY_DELAY).await,
+            }
+        }
     }
 
     /// Sends unavailable presence under the account's lock, so that it overtakes no presence of a new session with this JID.

@@ -16,7 +16,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::{clock, tasks};
+use eider_base::{clock, retry, tasks};
 use eider_config::Config;
 use eider_storage::{Error, RosterItem};
 use eider_xmpp::jid::BareJid;
@@ -134,6 +134,7 @@ impl Presence {
         loop {
             let started = Instant::now();
             if let Err(error) = self.refresh_stale(reads_all).await {
+                retry::report_if_permanent("read the shared groups", &error);
                 tracing::debug!(%error, "cannot read the shared groups");
                 sleep(RETRY_INTERVAL).await;
                 continue;
@@ -244,7 +245,7 @@ impl Presence {
         for batch in contacts.chunks(BATCH) {
             while let Err(error) = self.push_shared(account, change, batch).await {
                 tracing::debug!(%account, %error, "cannot send the changes of shared groups");
-                if matches!(error, Error::Corrupt(_))
+                if !retry::should_retry("send the changes of shared groups", &error)
                     || self.sessions.of(account.as_str()).is_empty()
                 {
                     return;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_base::slots::Slots;
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_storage::{MarkerKey, PushDue, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::visible::Visible;
@@ -154,6 +154,10 @@ impl Push {
                 match this.read_markers(&slots, &mut after).await {
                     Ok(()) => return,
                     Err(error) => {
+                        retry::report_if_permanent(
+                            "read the push notifications that are due",
+                            &error,
+                        );
                         tracing::warn!(%error, "cannot read the push notifications that are due; retrying")
                     }
                 }

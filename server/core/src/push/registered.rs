@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use eider_base::retry;
 use eider_storage::{AccountId, Error, Storage};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -88,6 +89,7 @@ impl Registered {
         loop {
             let _ = state.wait_for(|state| !state.is_complete).await;
             if let Err(error) = self.read(storage).await {
+                retry::report_if_permanent("read the accounts with push", &error);
                 tracing::debug!(%error, "cannot read the accounts with push; retrying");
                 sleep(RETRY_PAUSE).await;
             }

@@ -5,6 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::retry;
 use eider_base::slots::{Slot, View};
 use eider_storage::PubsubPendingNode;
 use eider_xep::pep::token;
@@ -136,6 +137,7 @@ async fn run(shared: Arc<Shared>) {
         schedule.paused.retain(|_, end| *end > now);
         if schedule.start_turns(&shared) {
             if let Err(error) = schedule.search(&shared).await {
+                retry::report_if_permanent("read pending pubsub notifications", &error);
                 tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
                 interval = SHORT_POLL_INTERVAL;
             }

@@ -1,5 +1,6 @@
 //! Applies the retention and quota of archives (XEP-0313 §3.2) to the accounts and rooms of a host.
 
+use eider_base::retry;
 use eider_config::{Config, Host};
 use eider_muc::RoomConfig;
 use eider_storage::{
@@ -123,6 +124,7 @@ async fn retain_all(
             Ok(deleted) => rows += deleted,
             Err(error) => {
                 storage.ping().await?;
+                retry::report_if_permanent("apply retention and quota to an archive", &error);
                 failure = Some((owner.0, error));
             }
         }
