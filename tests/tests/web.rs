@@ -249,6 +249,23 @@ async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_connection_over_a_limit_is_logged() -> Result<()> {
+    let port = free_port()?;
+    let config = format!(
+        "[[listeners.web]]\naddress = '127.0.0.1'\nport = {port}\nmax_connections_per_address = 1\n"
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    let _first = TcpStream::connect(("127.0.0.1", port)).await?;
+    let _second = TcpStream::connect(("127.0.0.1", port)).await?;
+
+    crate::waiting::until("the limit is logged", async || {
+        let log = std::fs::read_to_string(server.log_file())?;
+        Ok(log.contains("the limit max_connections_per_address was exceeded"))
+    })
+    .await
+}
+
 /// Starts SCRAM, and names the protections that the server offers. "binding" is channel binding, which the `-PLUS` mechanisms
 /// have. "hash" is the downgrade protection of XEP-0474: a hash of the offered mechanisms, in the challenge's attribute `h`.
 async fn scram_protections(server: &Server, transport: Transport) -> Result<Vec<&'static str>> {

@@ -75,7 +75,7 @@ macro_rules! listener {
                 /// Maximum new connections per second from one IP address (IPv6: one /64). Additional connections are closed
                 /// immediately. 0 means no limit.
                 #[option(counted_per_member)]
-                pub connections_per_second_per_address: u32 = 200,
+                pub connections_per_second_per_address: u32 = 1_000,
                 /// Maximum open connections from one IP address (IPv6: one /64), logged in or not. 0 means no limit.
                 #[option(counted_per_member)]
                 pub max_connections_per_address: u32 = 20_000,

@@ -74,10 +74,7 @@ pub async fn serve<B, N, S, F>(
         let settings = settings();
         let permit = match limits.accept(&settings) {
             Ok(permit) => permit.counted_in(Counted::new(&parts.metrics.connections)),
-            Err(refusal) => {
-                parts.metrics.refused(refusal.as_str());
-                return;
-            }
+            Err(refusal) => return report_limit(&parts, peer, refusal),
         };
         let connection = Admitted {
             socket,
@@ -115,6 +112,14 @@ pub async fn serve<B, N, S, F>(
         () = accepting => {}
         () = stop.cancelled() => {}
     }
+}
+
+/// Counts and logs a connection that a limit has refused. Its client gets no error, so nothing else explains the failure.
+fn report_limit(parts: &StreamParts, peer: SocketAddr, refusal: Refusal) {
+    parts.metrics.refused(refusal.as_str());
+    // The log drops repetitions of one `error`, so a flood of connections does not fill it.
+    let error = Refused::Limit(refusal);
+    tracing::warn!(%peer, %error, "a new connection was closed");
 }
 
 /// Reports a listener's use of its `max_connections` in the metrics.
@@ -176,10 +181,10 @@ impl Admitted {
             Ok(()) => return Some(self),
             Err(refused) => refused,
         };
-        if let Refused::Limit(refusal) = &refused {
-            parts.metrics.refused(refusal.as_str());
+        match refused {
+            Refused::Limit(refusal) => report_limit(parts, self.peer, refusal),
+            refused => tracing::debug!(peer = %self.peer, "connection refused: {refused}"),
         }
-        tracing::debug!(peer = %self.peer, "connection refused: {refused}");
         None
     }
 

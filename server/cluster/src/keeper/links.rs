@@ -26,6 +26,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
 use crate::link::{Carrier, Link};
+use crate::slot_table::{self, Table};
 
 /// The name of the Raft store's channel that carries links.
 const CHANNEL: &str = "wires";
@@ -95,11 +96,20 @@ impl KeeperElection {
             None => "it was removed",
             Some(known) if known.role == Role::Removed => "it was removed",
             Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was restarted",
+            _ if self.has_announced_shutdown(run) => "it was shut down",
             _ if self.links.borrow().contains_key(&member) => {
                 "its lease expired; it seems to be frozen"
             }
             _ => "its lease expired; it has exited or is unreachable",
         }
+    }
+
+    /// A run keeps its lease until that expires, also after a clean exit.
+    fn has_announced_shutdown(&self, run: Incarnation) -> bool {
+        let Ok((Some(entry), _)) = self.store.get(slot_table::KEY) else {
+            return false;
+        };
+        Table::decode(&entry.value).is_some_and(|table| table.leaving.contains(&run.0))
     }
 
     /// Keeps a link to `run` until that run is gone, and then forgets everything about the run.

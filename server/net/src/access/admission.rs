@@ -470,6 +470,17 @@ mod tests {
     }
 
     #[test]
+    fn several_classes_behind_one_address_can_connect_at_once() {
+        let listener = Arc::new(ListenerLimits::default());
+        let limits = C2sListener::default().accepting();
+        let now = Instant::now();
+        for _ in 0..500 {
+            let mut permit = listener.accept(&limits).expect("free");
+            assert_eq!(permit.from_address(IP_A, &limits, now), Ok(()));
+        }
+    }
+
+    #[test]
     fn idle_addresses_are_swept_at_most_once_a_second() {
         let start = Instant::now();
         let mut state = ListenerState::default();
