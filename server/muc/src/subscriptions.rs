@@ -175,7 +175,7 @@ impl Affiliations {
                 .filter(|jid| jid.localpart().is_some());
             let account = account.ok_or_else(|| invalid("is not a valid account address"))?;
             let old = after.get(account.as_str()).and_then(|old| old.subscription);
-            let nodes = Nodes(old.unwrap_or_default().nodes | Nodes::MESSAGES.0);
+            let nodes = Nodes(old.unwrap_or_default().nodes | Nodes::MESSAGES_AND_CONFIG.0);
             let row = match nick {
                 None => after.unsubscribed(account.as_str()),
                 Some(_) if check_affiliation(after.of(&account), config).is_err() => {

@@ -34,7 +34,7 @@ fn is_zero(step: &u64) -> bool {
 pub struct Subscribed {
     /// The room's id, which tells it from a later room of the same name.
     pub room: i64,
-    /// Whether the room's archive has all events of the subscription.
+    /// Whether the room's archive has all events of the subscription that a disconnected session must get.
     pub is_replayable: bool,
 }
 

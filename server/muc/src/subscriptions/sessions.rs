@@ -204,7 +204,7 @@ impl Shared {
             let is_archived = archive_config(&self.config.borrow(), membership).is_some();
             let subscribed = Subscribed {
                 room: membership.room.id.0,
-                is_replayable: is_archived && nodes == Nodes::MESSAGES,
+                is_replayable: is_archived && nodes.is_replayable(),
             };
             let subscription = Some(subscribed);
             if let Some(seat) = old.remove(room).filter(|seat| is_seat_of(seat, membership)) {

@@ -46,6 +46,7 @@ pub struct Nodes(pub i64);
 
 impl Nodes {
     pub const MESSAGES: Nodes = Nodes(Node::Messages as i64);
+    pub const MESSAGES_AND_CONFIG: Nodes = Nodes(Node::Messages as i64 | Node::Config as i64);
 
     /// The nodes with these URIs. Unsupported ones are ignored.
     pub fn parse<'a>(uris: impl Iterator<Item = &'a str>) -> Nodes {
@@ -56,6 +57,12 @@ impl Nodes {
 
     pub fn has(self, node: Node) -> bool {
         self.0 & node as i64 != 0
+    }
+
+    /// Whether a disconnected session can catch up from a room's archive. A configuration event only tells a client to read the
+    /// room's details again, which is not worth queueing all of the room's messages.
+    pub fn is_replayable(self) -> bool {
+        self == Nodes::MESSAGES || self == Nodes::MESSAGES_AND_CONFIG
     }
 
     pub fn uris(self) -> impl Iterator<Item = String> {
