@@ -199,7 +199,7 @@ impl Model {
                 receipts[to].push = arrives & must_if(is_new) & !is_muted & self.is_enabled(to);
                 let is_delivered = !self.is_bot(to) || self.is_online(to);
                 receipts[to].due_by = (arrives == Must && is_delivered).then_some(Delivery);
-                receipts[to].bot_hook = arrives & self.is_bot(to);
+                receipts[to].bot_hook = arrives & self.is_bot(to) & self.is_enabled(to);
                 // The hook gets the messages from and to host B. It may also get one from B that does not arrive.
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
             }

@@ -71,13 +71,17 @@ impl Pipeline {
             .try_for_each(check)
     }
 
-    /// Whether the recipient refuses the message's sender, or an inviter for whom a room forwards it.
+    /// Whether the recipient refuses the message's sender, or an inviter for whom a room forwards it. A disabled bot refuses
+    /// everybody: its hook must get nothing, and it has no offline delivery.
     pub(super) fn refuses(
         &self,
         out: &Outgoing<'_>,
         account: &CachedAccount,
         stanza: &Stanza,
     ) -> bool {
+        if account.disabled && out.config.is_bot(out.to.bare_str()) {
+            return true;
+        }
         let list = PrivacyList::At(&self.sessions, out.to, Traffic::Message);
         let refuses = |sender: &Jid| {
             account
