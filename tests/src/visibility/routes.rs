@@ -16,6 +16,7 @@ use super::*;
 
 const MAM: &str = "urn:xmpp:mam:2";
 const INBOX: &str = "urn:xmpp:inbox:1";
+const CONVERSATIONS: &str = "urn:eider:conversations:0";
 const ITEMS: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
 pub const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// Every message contains this word, so one search finds them all.
@@ -45,6 +46,8 @@ pub enum Route {
     Archive,
     Search,
     Conversations,
+    /// The list as a client without a copy reads it: `<compare/>`, and then `<select/>` with the addresses of the result.
+    Selection,
     RoomArchive(RoomId),
     RoomSearch(RoomId),
     /// A query of the reader's archive for the later changes of all messages.
@@ -135,6 +138,9 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
             Field::Note | Field::Email => vec![Card(owner), Card(step.who)],
         });
     }
+    if is_all && routes.contains(&Conversations) {
+        routes.insert(Selection);
+    }
     routes.extend((topic == Topic::AllAndExports).then_some(Export));
     // The API and exports need an account on a local host, but no session. All other requests are sent by the reader's client.
     let is_administered = is_local(reader) && model.exists(reader);
@@ -178,6 +184,7 @@ impl Life<'_> {
             RoomChanges(room) => ("set", names.room(room), query(&changes)),
             NameList => ("get", own, name_request(names)),
             Conversations => ("get", own, format!("<inbox xmlns='{INBOX}'/>")),
+            Selection => ("get", own, format!("<compare xmlns='{CONVERSATIONS}'/>")),
             Card(of) => ("get", names.jid(of), "<vCard xmlns='vcard-temp'/>".into()),
             Pep(of, field) => ("get", names.jid(of), items(pep_node(field))),
             Nodes(host) => ("get", format!("pubsub.{}", host.domain()), ITEMS.into()),
@@ -188,7 +195,12 @@ impl Life<'_> {
             _ => anyhow::bail!("{route:?} is not read by request"),
         };
         let desk = desk.context("the reader is not online")?;
-        let mut parts = vec![request(desk, kind, &to, &payload).await?.to_string()];
+        let answer = request(desk, kind, &to, &payload).await?;
+        let mut parts = vec![answer.to_string()];
+        if route == Selection {
+            let selected = request(desk, kind, &to, &select_request(&answer)).await?;
+            parts.push(selected.to_string());
+        }
         // The results of archive and inbox queries arrive as separate messages before the reply. Move them out of the queue.
         desk.queue.retain(|stanza| {
             let is_result = stanza.children().any(|x| x.ns == MAM || x.ns == INBOX);
@@ -197,6 +209,16 @@ impl Life<'_> {
         });
         Ok(parts)
     }
+}
+
+/// The request for the conversations that the answer to a `<compare/>` names.
+fn select_request(answer: &Node) -> String {
+    let buckets = answer.children().flat_map(Node::children);
+    let addresses = buckets
+        .flat_map(Node::children)
+        .filter_map(|item| item.attr("jid"));
+    let items = String::from_iter(addresses.map(|jid| format!("<item jid='{jid}'/>")));
+    format!("<inbox xmlns='{INBOX}'><select xmlns='{CONVERSATIONS}'>{items}</select></inbox>")
 }
 
 fn name_request(names: Names) -> String {

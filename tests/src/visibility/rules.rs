@@ -325,6 +325,9 @@ impl Model {
 
     /// Whether a value appears if this person reads by this route now.
     pub fn expect(&self, Sighting(reader, route, value): Sighting) -> Verdict {
+        if route == Selection {
+            return self.expect(Sighting(reader, Conversations, value));
+        }
         let Some(message) = self.messages.get(&value) else {
             return self.expect_profile(reader, route, value);
         };
