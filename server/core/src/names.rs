@@ -9,7 +9,6 @@ use eider_config::{Config, Feature};
 use eider_storage::{Error, StoredName};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::ns;
 use eider_xmpp::payload::privacy::Traffic;
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
@@ -107,10 +106,7 @@ async fn in_vcard(
     let Some(card) = stored.and_then(|stored| Element::parse_stored(stored.xml).ok()) else {
         return Ok(None);
     };
-    let name = ["FN", "NICKNAME"]
-        .into_iter()
-        .filter_map(|field| card.child_text(field, ns::VCARD))
-        .find(|name| !name.is_empty());
+    let name = profile::name_in(&card);
     Ok(name.map(|name| name.chars().take(CHOSEN_CHARACTERS_MAX).collect()))
 }
 

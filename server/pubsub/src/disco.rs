@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::rsm::Page;
 
@@ -277,6 +278,16 @@ impl Engine {
         };
         let rights = self.rights(call, &node, call.from).await?;
         Ok(rights.may_retrieve(&node.config).is_ok())
+    }
+
+    /// The access model of a node, if it exists.
+    pub async fn access_model(
+        &self,
+        service: &BareJid,
+        name: &str,
+    ) -> Result<Option<AccessModel>, Problem> {
+        let node = self.find(service, name).await?;
+        Ok(node.map(|node| node.config.access_model))
     }
 
     /// §5.5: `<query/>` of disco#items on a node: its items, or the nodes in it.

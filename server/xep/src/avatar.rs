@@ -190,8 +190,8 @@ impl Avatars {
     }
 
     /// Publishes a profile's name (XEP-0172) and photo to the account's contacts, if they differ from the last ones. `before` is
-    /// the result of the previous call. The photo does not replace an avatar that the user has set, and nothing is published to a
-    /// node whose access model is not `presence`.
+    /// the result of the previous call. The photo does not replace an avatar that the user has set, and only a name that she has
+    /// chosen is published to a node whose access model is not `presence`.
     ///
     /// # Errors
     /// If the database fails.
@@ -210,7 +210,11 @@ impl Avatars {
         );
         let hash = photo.as_ref().map(Self::hash).unwrap_or_default();
         let mut changes = Vec::new();
-        if name != old_name {
+        let is_assigned = profile.name.is_some() && !profile.is_name_chosen;
+        if name != old_name && !is_assigned {
+            let new = profile.name.as_deref();
+            self.pep.follow_name(account, Some(old_name), new).await?;
+        } else if name != old_name {
             changes.push(publish(
                 ns::NICK,
                 Some("current"),
@@ -419,7 +423,7 @@ impl Avatars {
 }
 
 /// An exceeded limit has the same error type as a database error, but repeating the request does not help.
-fn is_temporary(error: &StanzaError) -> bool {
+pub(crate) fn is_temporary(error: &StanzaError) -> bool {
     error.kind == ErrorType::Wait && error.limit.is_none()
 }
 
@@ -464,7 +468,7 @@ fn access_model(model: &str) -> Element {
     Element::new("publish-options", ns::PUBSUB).with_child(form)
 }
 
-fn publish(node: &str, id: Option<&str>, payload: Element) -> Element {
+pub(crate) fn publish(node: &str, id: Option<&str>, payload: Element) -> Element {
     let item = Element::new("item", ns::PUBSUB)
         .with_attr_opt("id", id)
         .with_child(payload);

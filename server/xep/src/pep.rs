@@ -189,6 +189,7 @@ impl Pep {
                 avatars.pep().check_names(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await?;
+                avatars.pep().follow_nickname(&request).await?;
                 Ok(answer)
             }),
         };

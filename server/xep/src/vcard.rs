@@ -2,6 +2,8 @@
 //!
 //! An account can also have a *profile*: a name and details from an administrator, an invitation or an account source. Anybody
 //! can read a vCard, so the profile is stored separately, and added only for users of the same host and for contacts.
+//!
+//! A user has one name. A new one in her vCard replaces the name of her profile, unless that is assigned, and her nickname.
 
 use std::sync::Arc;
 
@@ -109,25 +111,30 @@ impl VCards {
         Ok(card)
     }
 
-    /// Refuses a new name that is assigned to another user. The names of the stored vCard may stay.
-    async fn check_names(
+    /// Passes the name of a new vCard on to the profile, or else to the nickname. `old` is the name of the stored vCard.
+    async fn follow_name(
         &self,
         request: &Request,
         account: AccountId,
-        card: &Element,
+        given: &Profile,
+        old: Option<&str>,
     ) -> Result<(), StanzaError> {
-        let names = names_in(card);
-        if names.is_empty() {
+        let new = display_name(&request.payload);
+        if given.name.is_some() {
+            // Some clients write a vCard with nothing but a photo.
+            let Some(new) = new else {
+                return Ok(());
+            };
+            let groups = &self.rosters.groups;
+            return profile::choose_name(&*self.storage, groups, &request.to, account, &new).await;
+        }
+
+        let host = request.config.host(request.to.domain());
+        if new.as_deref() == old || !host.is_some_and(|host| host.has(Feature::Pep)) {
             return Ok(());
         }
-        let stored = self
-            .storage
-            .vcard_get(account)
-            .await
-            .map_err(|error| storage_error(&error))?;
-        let stored = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
-        let kept = stored.as_ref().map(names_in).unwrap_or_default();
-        check_chosen(&*self.storage, &request.to, &names, &kept).await
+        let pep = self.avatars.pep();
+        pep.follow_name(&request.to, old, new.as_deref()).await
     }
 
     /// The account's profile if the requester may see it, and otherwise an empty one.
@@ -152,13 +159,22 @@ impl VCards {
             .profile_get(account)
             .await
             .map_err(|error| storage_error(&error))?;
-        // Clients write back the vCard that they have read. Remove the profile's values, which would otherwise become public.
-        let card = profile::remove_from_vcard(request.payload.clone(), &given);
+        let stored = self.storage.vcard_get(account).await;
+        let stored = stored.map_err(|error| storage_error(&error))?;
+        let stored = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+        let public_name = stored.as_ref().and_then(display_name);
+
+        let card = public_part(&request.payload, &given, public_name.as_deref());
         let xml = card.to_xml();
         if xml.len() > request.config.limits.vcard_bytes as usize {
             return Err(StanzaError::over("vcard_bytes"));
         }
-        self.check_names(request, account, &card).await?;
+        // A new name must not be assigned to another user. The names of the stored vCard may stay.
+        let kept = stored.as_ref().map(names_in).unwrap_or_default();
+        check_chosen(&*self.storage, &request.to, &names_in(&card), &kept).await?;
+        self.follow_name(request, account, &given, public_name.as_deref())
+            .await?;
+
         let photo = vcard::photo(&card);
         let photo_hash = photo.as_ref().map(Avatars::hash).unwrap_or_default();
         let written = VCard {
@@ -193,4 +209,24 @@ impl VCards {
         }
         indexed.map_err(|error| storage_error(&error))
     }
+}
+
+/// The name in a vCard, in the form that a profile would have.
+fn display_name(card: &Element) -> Option<String> {
+    profile::chosen(&profile::name_in(card)?).name
+}
+
+/// Clients write back the vCard that they have read. This removes the profile's values, which would otherwise become public. A
+/// name that replaces a chosen one keeps its audience: it is public only if the old one is `public_name`.
+fn public_part(card: &Element, given: &Profile, public_name: Option<&str>) -> Element {
+    let mut private = given.clone();
+    if given.is_name_chosen {
+        let is_public = given.name.as_deref() == public_name;
+        private.name = if is_public {
+            None
+        } else {
+            profile::name_in(card)
+        };
+    }
+    profile::remove_from_vcard(card.clone(), &private)
 }

@@ -21,8 +21,8 @@ pub const CIRCLE: u32 = CONTACTS + 1;
 const ROOMS_PER_CIRCLE: u32 = 10;
 
 const DISCO_INFO: &str = "http://jabber.org/protocol/disco#info";
-/// The PEP node that every account publishes, and that every app is interested in (XEP-0172).
-const NICK: &str = "http://jabber.org/protocol/nick";
+/// The PEP node that every account publishes, and that every app is interested in (XEP-0107).
+const MOOD: &str = "http://jabber.org/protocol/mood";
 const LAST_PAGE: &str = "<query xmlns='urn:xmpp:mam:2'>\
      <set xmlns='http://jabber.org/protocol/rsm'><max>20</max><before/></set></query>";
 
@@ -133,8 +133,8 @@ impl App {
     /// Publishes the account's PEP item.
     pub async fn publish(&mut self) -> Result<()> {
         let request = format!(
-            "<iq type='set' id='p'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{NICK}'>\
-             <item id='current'><nick xmlns='{NICK}'>Somebody</nick></item></publish></pubsub></iq>"
+            "<iq type='set' id='p'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{MOOD}'>\
+             <item id='current'><mood xmlns='{MOOD}'><happy/></mood></item></publish></pubsub></iq>"
         );
         self.connection.ask(&request).await
     }
@@ -213,7 +213,7 @@ fn ends_page(stanza: &[u8]) -> bool {
 
 /// Initial presence, with the hash of [`capabilities`] (XEP-0115 §5.1).
 fn presence() -> String {
-    let description = format!("client/phone//<{DISCO_INFO}<{NICK}+notify<");
+    let description = format!("client/phone//<{DISCO_INFO}<{MOOD}+notify<");
     let hash = BASE64.encode(Hash::Sha1.digest(description.as_bytes()));
 
     format!(
@@ -233,6 +233,6 @@ fn capabilities(stanza: &[u8]) -> Option<String> {
 
     Some(format!(
         "<iq type='result' id='{id}' to='{from}'><query xmlns='{DISCO_INFO}' node='{node}'>\
-         <identity category='client' type='phone'/><feature var='{DISCO_INFO}'/><feature var='{NICK}+notify'/></query></iq>"
+         <identity category='client' type='phone'/><feature var='{DISCO_INFO}'/><feature var='{MOOD}+notify'/></query></iq>"
     ))
 }

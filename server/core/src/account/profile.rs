@@ -1,10 +1,13 @@
-//! Profiles: the name and details that an account gets from an administrator, an invitation or its source.
+//! Profiles: the name and details that an account gets from an administrator, an invitation or its source. Unless an
+//! administrator or the source has assigned the name, its user can change it.
 //!
 //! Anybody can read a stored vCard, so the profile is kept apart, and added for readers on the same host and for contacts.
 
+use eider_base::errors::storage_error;
 use eider_base::text::is_printable;
-use eider_storage::{AccountId, AccountSource, Error, Profile};
+use eider_storage::{AccountId, AccountSource, Error, Profile, Storage};
 use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard::{self, Photo};
@@ -13,6 +16,7 @@ use super::assigned_names;
 use super::cache::{AccountCache, CachedAccount};
 use super::changes::AccountChanges;
 use crate::roster::contacts::state_of;
+use crate::roster::group_cache::GroupCache;
 
 /// The most characters in a name, an email address or a telephone number.
 pub const TEXT_MAX: usize = 200;
@@ -60,6 +64,46 @@ pub fn chosen(name: &str) -> Profile {
         is_name_chosen: true,
         ..named(name)
     })
+}
+
+/// The name that a vCard gives its owner: the full name, or else the nickname.
+pub fn name_in(card: &Element) -> Option<String> {
+    ["FN", "NICKNAME"]
+        .into_iter()
+        .filter_map(|field| card.child_text(field, ns::VCARD))
+        .find(|name| !name.is_empty())
+}
+
+/// Stores the name that a user has chosen, or removes it if it is empty. An assigned name stays. Rosters, the nickname and the
+/// user search follow in the background.
+///
+/// # Errors
+/// If the name is assigned to somebody else, or the database fails.
+pub async fn choose_name(
+    storage: &dyn Storage,
+    groups: &GroupCache,
+    account: &BareJid,
+    id: AccountId,
+    name: &str,
+) -> Result<(), StanzaError> {
+    let old = storage.profile_get(id).await;
+    let old = old.map_err(|error| storage_error(&error))?;
+    let name = chosen(name).name;
+    let is_assigned = old.name.is_some() && !old.is_name_chosen;
+    if is_assigned || name == old.name {
+        return Ok(());
+    }
+    assigned_names::check_chosen(storage, account, name.as_slice(), &[]).await?;
+
+    let new = Profile {
+        is_name_chosen: name.is_some(),
+        name,
+        ..old
+    };
+    let stored = assigned_names::store_profile(storage, id, &new).await;
+    stored.map_err(|error| storage_error(&error))?;
+    groups.changed(account.domain());
+    Ok(())
 }
 
 /// The profile's photo, if it is in a known image format.

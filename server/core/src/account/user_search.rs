@@ -106,8 +106,15 @@ pub async fn index(
     is_listed: Option<bool>,
 ) -> Result<(), Error> {
     let stored = storage.vcard_get(id).await?;
-    let vcard = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
-    let vcard = super::profile::add_to_vcard(vcard, &storage.profile_get(id).await?);
+    let mut vcard = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+    let profile = storage.profile_get(id).await?;
+    // The parts of the vCard's name would hide the name of the profile.
+    if profile.name.is_some()
+        && let Some(card) = &mut vcard
+    {
+        card.retain_children(|child| !child.is("N", ns::VCARD));
+    }
+    let vcard = super::profile::add_to_vcard(vcard, &profile);
     let entry = entry(account, vcard.as_ref());
     storage.search_put(id, &entry, is_listed).await
 }

@@ -1,12 +1,15 @@
 //! The rules for the PEP nodes that hold a user's name and avatar.
 
 use eider_core::account::assigned_names::{check_chosen, names_in};
+use eider_core::account::profile::{choose_name, chosen};
+use eider_pubsub::AccessModel;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 
 use super::Pep;
+use crate::avatar::{is_temporary, publish};
 use crate::{Request, storage_error};
 
 /// XEP-0292: the node of a vCard4.
@@ -49,6 +52,79 @@ impl Pep {
                 StanzaError::new(StanzaCondition::Forbidden)
             }
         })
+    }
+
+    /// Makes the nickname the user's display name, after a request that has changed it. A nickname that she hides from some of
+    /// her contacts stays in its node.
+    pub(super) async fn follow_nickname(&self, request: &Request) -> Result<(), StanzaError> {
+        let changes_nickname = |part: &Element| {
+            part.attr("node") == Some(ns::NICK)
+                && matches!(part.name(), "publish" | "retract" | "purge" | "delete")
+        };
+        if !request.set || !request.is_own() || !request.payload.children().any(changes_nickname) {
+            return Ok(());
+        }
+        let account = &request.to;
+        let model = self.parts.engine.access_model(account, ns::NICK).await;
+        let model = model.map_err(|problem| problem.to_error())?;
+        if !matches!(
+            model,
+            None | Some(AccessModel::Open | AccessModel::Presence)
+        ) {
+            return Ok(());
+        }
+
+        let cache = &self.parts.cache;
+        let cached = cache.load(account).await;
+        let Some(cached) = cached.map_err(|error| storage_error(&error))? else {
+            return Ok(());
+        };
+        let name = self.nickname(account).await?.unwrap_or_default();
+        let groups = &self.parts.rosters.groups;
+        choose_name(cache.storage(), groups, account, cached.id, &name).await
+    }
+
+    /// The account's published nickname, in the form of a display name. Only a temporary failure is an error.
+    pub(crate) async fn nickname(&self, account: &BareJid) -> Result<Option<String>, StanzaError> {
+        let items = Element::new("items", ns::PUBSUB)
+            .with_attr("node", ns::NICK)
+            .with_attr("max_items", "1");
+        let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(items);
+        let answer = match self.items(account, &pubsub).await {
+            Ok(Some(answer)) => answer,
+            Err(error) if is_temporary(&error) => return Err(error),
+            Ok(None) | Err(_) => return Ok(None),
+        };
+        let nick = answer
+            .child("items", ns::PUBSUB)
+            .and_then(Element::first_child)
+            .and_then(|item| item.child_text("nick", ns::NICK));
+        Ok(nick.and_then(|nick| chosen(&nick).name))
+    }
+
+    /// Makes the nickname follow a change of the name that the user has chosen. The node keeps its audience. If the name is
+    /// removed, a nickname that differs from it stays. Only a temporary failure is an error.
+    pub(crate) async fn follow_name(
+        &self,
+        account: &BareJid,
+        old: Option<&str>,
+        new: Option<&str>,
+    ) -> Result<(), StanzaError> {
+        let current = self.nickname(account).await?;
+        if current.as_deref() == new || (new.is_none() && current.as_deref() != old) {
+            return Ok(());
+        }
+        let nick = Element::new("nick", ns::NICK).with_text(new.unwrap_or_default());
+        let pubsub =
+            Element::new("pubsub", ns::PUBSUB).with_child(publish(ns::NICK, Some("current"), nick));
+        match self.publish(account, &pubsub).await {
+            Err(error) if is_temporary(&error) => return Err(error),
+            Err(error) => {
+                tracing::debug!(%account, %error, "the nickname does not follow the name")
+            }
+            Ok(()) => {}
+        }
+        Ok(())
     }
 
     /// XEP-0398 §7: whether `reader` may read those of the account's avatar nodes that exist.
