@@ -119,7 +119,9 @@ pub use postgres::members::ownership::{DatabaseIdentity, Ownership, OwningCluste
 pub use postgres::members::{Founded, Members};
 pub use postgres::primaries::forget_primaries;
 pub use preferences::{ArchiveDefault, ArchivePreferences, BlockList, Preferences, VCard};
-pub use profiles::{AssignedName, Profile, ProfileSummary, Profiles, StoredName, UnclassifiedName};
+pub use profiles::{
+    AssignedName, Profile, ProfileSummary, Profiles, StoredName, UnclassifiedName, unaccented,
+};
 pub use progress::PERMILLE;
 pub use pubsub::{
     PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem, PubsubItemHead,

@@ -297,7 +297,7 @@ fn words(text: &str) -> Vec<String> {
 }
 
 /// Removes the accents from a lower-case word, and replaces its special letters.
-fn unaccented(word: &str) -> String {
+pub fn unaccented(word: &str) -> String {
     let is_accent = |letter: &char| ('\u{300}'..='\u{36f}').contains(letter);
     let word: String = word.nfd().filter(|c| !is_accent(c)).nfc().collect();
     let replace = |word: String, (letter, plain): &(char, &str)| word.replace(*letter, plain);

@@ -3,7 +3,9 @@
 //! Each indexed word is prefixed with a space and its field's number, as in `" 0anna"`. A substring search for a term of the same
 //! form therefore matches the start of a word in one field.
 
-use eider_storage::{AccountId, Error, SearchEntry, Storage, is_unspaced};
+use std::collections::BTreeSet;
+
+use eider_storage::{AccountId, Error, SearchEntry, Storage, is_unspaced, unaccented};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -40,6 +42,18 @@ fn words(value: &str) -> Vec<String> {
         .filter(|word| !word.is_empty())
         .map(str::to_owned)
         .collect()
+}
+
+/// The words by which a value is found: each with and without accents, and its parts after a hyphen.
+fn spellings(value: &str) -> BTreeSet<String> {
+    let mut all = BTreeSet::new();
+    for word in words(value) {
+        for spelling in [unaccented(&word), word] {
+            all.extend(spelling.split('-').skip(1).map(str::to_owned));
+            all.insert(spelling);
+        }
+    }
+    all
 }
 
 fn indexed(field: usize, word: &str) -> String {
@@ -86,7 +100,7 @@ fn entry(account: &BareJid, vcard: Option<&Element>) -> SearchEntry {
     let values = values.chain([(2, account.localpart().unwrap_or_default())]);
     let words = values
         .flat_map(|(field, value)| {
-            words(value)
+            spellings(value)
                 .into_iter()
                 .map(move |word| indexed(field, &word))
         })
