@@ -116,6 +116,8 @@ async function changes() {
   await desk.send(xml("message", { type: "chat", to: env.EIDER_JULIET }, marker));
   const retraction = await gets(phone, "Message deleted");
   assert.deepEqual([first, edit, retraction].map((one) => one.data.aps.sound), ["default", undefined, undefined]);
+  // The retraction follows an alert of another chat, so APNs must store neither it nor the edit.
+  assert.deepEqual([first, edit, retraction].map((one) => Number(one["apns-expiration"]) > 0), [true, false, false]);
   assert.equal(new Set([first, edit, retraction].map((one) => one["apns-collapse-id"])).size, 1);
   assert.notEqual(first.data.tag, read.data.tag);
   const { data } = await until("the chat is cleared", () => sentTo(phone).find((one) => one.accepted && one.data.type === "read"));

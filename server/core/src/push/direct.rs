@@ -151,8 +151,14 @@ impl Push {
                 let error = StanzaError::new(StanzaCondition::NotAcceptable);
                 return Outcome::Undeliverable(error.text(text));
             }
-            let content = self.content(&service, account, summary).await;
+            let mut content = self.content(&service, account, summary).await;
+            let key = (account.1, device);
+            let last_alert = service.last_alerts.get(&key);
+            content.follows_other_chat = last_alert.is_some_and(|tag| tag != content.tag);
             let sent = service.send(account.0, target, &content).await;
+            if sent.is_ok() && content.is_alert() {
+                service.last_alerts.insert(key, content.tag.clone());
+            }
             // APNs reports since when a token is invalid. If the device may have registered after that, the token may be valid
             // again, so its registration is not removed at once.
             if let Err(failure) = &sent

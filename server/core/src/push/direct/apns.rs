@@ -51,8 +51,7 @@ pub(super) fn presentation(
     target: &Target,
     content: &Content,
 ) -> (Vec<(&'static str, String)>, Value) {
-    let expiration = if content.is_housekeeping() {
-        // APNs stores one notification for an offline device, and that must remain the alert.
+    let expiration = if !content.is_kept_by_apns() {
         0
     } else if target.is_for_calls() {
         jwt::now() + VOIP_TTL_SECONDS

@@ -89,6 +89,8 @@ pub(super) struct Content {
     /// `None` if there is nothing to show.
     pub body: Option<String>,
     pub badge: Option<u64>,
+    /// Whether the device's last alert is known to have been about another chat.
+    pub follows_other_chat: bool,
     /// Addresses, ids and the operator's own data.
     details: Map<String, Value>,
 }
@@ -106,6 +108,17 @@ impl Content {
     /// Whether it only updates the badge or removes a notification.
     pub fn is_housekeeping(&self) -> bool {
         matches!(self.kind, Kind::Badge | Kind::Read)
+    }
+
+    /// Whether it draws the user's attention.
+    pub fn is_alert(&self) -> bool {
+        self.body.is_some() && !self.is_quiet()
+    }
+
+    /// Whether APNs should keep it for an offline device. APNs keeps only one notification, which must remain an alert. Only a
+    /// retraction may replace the alert of its own chat, whose text must no longer arrive.
+    pub fn is_kept_by_apns(&self) -> bool {
+        self.is_alert() || (self.kind == Kind::Retraction && !self.follows_other_chat)
     }
 
     pub fn ttl_seconds(&self) -> i64 {
@@ -236,6 +249,7 @@ impl Push {
             title: None,
             body: kind.placeholder(&settings.texts).cloned(),
             badge: summary.message.badge.map(u64::from),
+            follows_other_chat: false,
             details: own_data.collect(),
         };
         if settings.includes(PushDetail::Text) && matches!(kind, Kind::Message | Kind::Edit) {
@@ -341,25 +355,47 @@ mod tests {
     use super::super::{Target, apns};
     use super::*;
 
-    #[test]
-    fn a_badge_is_not_stored_and_does_not_wake_the_app() {
+    fn content(kind: Kind) -> Content {
+        Content {
+            kind,
+            is_group: false,
+            tag: String::new(),
+            title: None,
+            body: kind.placeholder(&PushService::default().texts).cloned(),
+            badge: Some(3),
+            follows_other_chat: false,
+            details: Map::new(),
+        }
+    }
+
+    /// Whether APNs is asked to store a notification, and its `aps`.
+    fn for_apple(content: &Content) -> (bool, Value) {
         let request = "<enable xmlns='urn:xmpp:push:0' jid='localhost'><x xmlns='jabber:x:data' type='submit'>\
             <field var='service'><value>apns</value></field><field var='device_id'><value>00</value></field></x></enable>";
         let settings = Enable::parse(&Element::parse(request).unwrap()).unwrap();
         let target = Target::of("localhost", &settings).unwrap();
-        let content = Content {
-            kind: Kind::Badge,
-            is_group: false,
-            tag: String::new(),
-            title: None,
-            body: None,
-            badge: Some(3),
-            details: Map::new(),
-        };
+        let (headers, aps) = apns::presentation(&PushService::default(), &target, content);
+        (!headers.contains(&("apns-expiration", "0".to_owned())), aps)
+    }
 
-        let (headers, aps) = apns::presentation(&PushService::default(), &target, &content);
-        assert_eq!(aps, json!({ "badge": 3 }));
-        assert!(headers.contains(&("apns-expiration", "0".to_owned())));
-        assert_eq!(content.ttl_seconds(), 0);
+    #[test]
+    fn a_badge_is_not_stored_and_does_not_wake_the_app() {
+        let badge = content(Kind::Badge);
+        assert_eq!(for_apple(&badge), (false, json!({ "badge": 3 })));
+        assert_eq!(badge.ttl_seconds(), 0);
+    }
+
+    #[test]
+    fn only_the_retraction_of_its_chat_displaces_an_alert() {
+        let is_stored = |content: &Content| for_apple(content).0;
+        assert!(is_stored(&content(Kind::Message)));
+        for kind in [Kind::Edit, Kind::Read, Kind::Sync] {
+            assert!(!is_stored(&content(kind)));
+        }
+
+        let mut retraction = content(Kind::Retraction);
+        assert!(is_stored(&retraction));
+        retraction.follows_other_chat = true;
+        assert!(!is_stored(&retraction));
     }
 }

@@ -9,9 +9,10 @@ use eider_base::errors::storage_error;
 use eider_base::https::{Https, authorities};
 use eider_base::random;
 use eider_config::push_services::{PushKind, PushService};
-use eider_storage::Storage;
+use eider_storage::{AccountId, Storage};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
+use quick_cache::sync::Cache;
 use tokio::sync::Semaphore;
 
 use super::apns::Apns;
@@ -29,6 +30,7 @@ const REQUESTS_MAX: usize = 256;
 /// The shares of group chats and of housekeeping. They leave room for calls and private messages.
 const GROUP_REQUESTS_MAX: usize = 192;
 const HOUSEKEEPING_REQUESTS_MAX: usize = 32;
+const LAST_ALERTS_MAX: usize = 10_000;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The database entry with [`Service::tag_key`]. The first random value that is stored stays, so all members use the same key.
 const TAG_KEY: &str = "push_tag_key";
@@ -45,6 +47,8 @@ pub(super) struct Service {
     /// The key for hashing a chat into its tag, so that the tag does not reveal the chat.
     pub tag_key: hmac::Key,
     pub lookups: Lookups,
+    /// The tag of the last alert that was accepted, by account and device.
+    pub last_alerts: Cache<(AccountId, i64), String>,
     protocol: Protocol,
     client: OnceLock<Https>,
     requests: Semaphore,
@@ -80,6 +84,7 @@ impl Service {
             settings: settings.clone(),
             tag_key: hmac::Key::new(hmac::HMAC_SHA256, &tag_key),
             lookups: Lookups::new(),
+            last_alerts: Cache::new(LAST_ALERTS_MAX),
             protocol: protocol.ok_or_else(invalid_key)?,
             client: OnceLock::new(),
             requests: Semaphore::new(REQUESTS_MAX),
