@@ -48,7 +48,7 @@ section! {
         /// The hosts whose accounts may use the service. If empty, all may.
         pub hosts: Vec<String> = Vec::new(),
         /// The details that notifications contain. If unset, those of Web Push, which are encrypted for the browser, contain
-        /// sender and text, and all others contain none.
+        /// all three, and all others contain none.
         pub include: Option<Vec<PushDetail>> = None,
         /// Whether several accounts of a host can register the same device token. Otherwise it belongs to the last one.
         pub shared_tokens: bool = false,
@@ -176,7 +176,7 @@ impl PushService {
     pub fn includes(&self, detail: PushDetail) -> bool {
         match &self.include {
             Some(details) => details.contains(&detail),
-            None => self.kind == PushKind::Webpush && detail != PushDetail::Badge,
+            None => self.kind == PushKind::Webpush,
         }
     }
 
@@ -344,7 +344,21 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
 mod tests {
     use std::path::Path;
 
+    use super::{PushDetail, PushKind, PushService};
     use crate::load::from_text;
+
+    #[test]
+    fn only_browsers_get_the_badge_by_default() {
+        let has_badge = |kind| {
+            let service = PushService {
+                kind,
+                ..PushService::default()
+            };
+            service.includes(PushDetail::Badge)
+        };
+        assert!(has_badge(PushKind::Webpush));
+        assert!(!has_badge(PushKind::Apns));
+    }
 
     #[test]
     fn content_that_the_services_would_refuse_is_refused() {
