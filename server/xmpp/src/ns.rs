@@ -326,6 +326,8 @@ namespaces! {
     REGISTER_TOKEN = "urn:xmpp:ibr-token:0";
     /// XEP-0447
     FILE_SHARING = "urn:xmpp:sfs:0";
+    /// XEP-0367, with which XEP-0447 adds a file's URL to its announcement
+    ATTACHING = "urn:xmpp:message-attaching:1";
     /// XEP-0452
     MENTIONS = "urn:xmpp:mmn:0";
     /// XEP-0474

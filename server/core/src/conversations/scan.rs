@@ -15,7 +15,7 @@ use eider_storage::{AccountId, ArchivePage, ArchivedRow, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::retraction;
-use eider_xmpp::payload::visible::{has_custom_payload, is_retraction, visible};
+use eider_xmpp::payload::visible::{announced_file, has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
 
 use super::UNREAD_MAX;
@@ -34,12 +34,14 @@ fn has_content(stanza: &Stanza) -> bool {
     visible(stanza).is_some() || has_custom_payload(stanza)
 }
 
-/// Whether a stanza is a message in its own right. Edits, reactions and retractions can have a body, but are not.
+/// Whether a stanza is a message in its own right. Edits, reactions, retractions and the URL of an announced file can have a
+/// body, but are not.
 pub fn is_message(stanza: &Stanza) -> bool {
     has_content(stanza)
         && !is_retraction(stanza)
         && !stanza.has("replace", ns::CORRECTION)
         && !stanza.has("reactions", ns::REACTIONS)
+        && announced_file(stanza).is_none()
 }
 
 /// Whether a message that the user has sent counts as a reply, which marks everything before it as read. Any message does, except

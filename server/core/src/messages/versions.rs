@@ -139,8 +139,9 @@ pub async fn of_row(
     Ok(found)
 }
 
-/// One page of the stanzas that a client needs to update the messages with these ids: their corrections, retractions and
-/// reactions, and the messages that take over an id. Senders are not compared, because a client does that for every change.
+/// One page of the stanzas that a client needs to update the messages with these ids: their corrections, retractions,
+/// reactions and file URLs, and the messages that take over an id. Senders are not compared, because a client does that for every
+/// change.
 pub fn changes_of<'a>(
     storage: &'a dyn Storage,
     owner: AccountId,
@@ -159,7 +160,9 @@ pub fn changes_of<'a>(
             return true;
         }
 
-        let target = retraction::target(&message.stanza).or_else(|| reacted_id(&message.stanza));
+        let target = retraction::target(&message.stanza)
+            .or_else(|| reacted_id(&message.stanza))
+            .or_else(|| visible::announced_file(&message.stanza));
         target.is_some_and(|id| ids.contains(&id))
             || (own_ids.iter().any(|id| ids.contains(id)) && message.can_take_over_id())
     })

@@ -109,6 +109,15 @@ pub fn is_edit(stanza: &Stanza) -> bool {
     stanza.has("replace", ns::CORRECTION)
 }
 
+/// If a message only adds the URL to a file that was announced before its upload (XEP-0447), the id of the announcement.
+pub fn announced_file(stanza: &Stanza) -> Option<String> {
+    if !stanza.has("sources", ns::FILE_SHARING) {
+        return None;
+    }
+    let attachment = stanza.child("attach-to", ns::ATTACHING)?;
+    attachment.attr("id").map(str::to_owned)
+}
+
 /// The element by which a sender chooses whether a message causes a push notification.
 pub fn notification_hint(notifies: bool) -> Element {
     Element::new(if notifies { "alert" } else { "silent" }, ns::EIDER_NOTIFY)
