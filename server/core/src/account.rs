@@ -12,4 +12,5 @@ pub mod privacy;
 pub mod profile;
 pub mod reach;
 pub mod sourced;
+pub mod succession;
 pub mod user_search;

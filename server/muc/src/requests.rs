@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eider_core::account::succession::successor;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -57,13 +58,7 @@ impl Room {
             return Ok(());
         }
         if query.has("remove", ns::REGISTER) {
-            if affiliation > Affiliation::Member {
-                let text =
-                    "admins and owners cannot unregister; ask an owner to change your affiliation";
-                return Err(refuse(StanzaCondition::NotAllowed).text(text));
-            }
-            self.store_entry(input, account.as_str(), &Entry::unaffiliated(entry), out);
-            return Ok(());
+            return self.unregister(input, out);
         }
         let new = self.registered(input, query)?;
         if entry == Some(&new) {
@@ -72,6 +67,32 @@ impl Room {
         } else {
             self.store_entry(input, account.as_str(), &new, out);
         }
+        Ok(())
+    }
+
+    /// Ends the requester's affiliation. The last owner leaves the room to an admin or a member.
+    fn unregister(&self, input: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
+        let account = &input.from.bare;
+        let own = Entry::unaffiliated(self.affiliations.get(account.as_str()));
+        let mut rows = vec![own.stored(account.as_str())];
+        if self.affiliations.would_lose_last_owner(&rows) {
+            let admins = self.affiliations.list(Affiliation::Admin);
+            let others = admins.chain(self.affiliations.list(Affiliation::Member));
+            let others = Vec::from_iter(others.map(|(jid, entry)| entry.stored(jid)));
+            let owner = successor(&others, account.domain()).ok_or_else(|| {
+                let text = "a room must keep at least one owner; add another, or destroy the room";
+                refuse(StanzaCondition::Conflict).text(text)
+            })?;
+            rows.insert(0, owner);
+        }
+
+        let ranks = RankChanges {
+            affiliations: rows.clone(),
+            by: Some(input.clone()),
+            ..RankChanges::default()
+        };
+        let update = Box::new(Update::RankChanges(ranks));
+        out.0.push(Effect::Store(Change::Set(None, rows), update));
         Ok(())
     }
 

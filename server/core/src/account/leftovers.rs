@@ -6,13 +6,14 @@ use eider_xmpp::jid::BareJid;
 use serde::Deserialize;
 
 use super::changes::AccountChanges;
+use super::succession;
 use crate::hooks::room_members;
 
 /// The maximum number of batches of a destroyed room's archive that are deleted here. Background maintenance deletes the rest.
 const SWEEP_STEPS: usize = 100;
 
-/// Deletes the account's abandoned rooms and nodes. This must run before the account is removed, which deletes its affiliations.
-/// Returns the hook events for leaving its other rooms.
+/// Deletes the account's abandoned rooms and nodes, and hands over the rooms of which it is the last owner. This must run before
+/// the account is removed, which deletes its affiliations. Returns the hook events for leaving its other rooms.
 ///
 /// # Errors
 /// If storage fails. Running it again continues with what is left.
@@ -41,6 +42,7 @@ pub(super) async fn delete(
             delete_nodes(storage, &service, account).await?;
         }
     }
+    succession::hand_over(changes, storage, config, account).await?;
     room_members::account_removed(storage, config, account).await
 }
 

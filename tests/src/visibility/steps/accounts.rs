@@ -143,7 +143,31 @@ pub async fn remove(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.administer(&format!("user-{verb}"), fields, &command)
         .await?;
     life.sessions[who].clear();
+    for id in 0..ROOMS {
+        note_successor(life, who, id).await?;
+    }
     life.model.remove(who);
+    Ok(())
+}
+
+/// If a room's last owner is removed, one of those with the next rank must become its owner. The model leaves open which.
+async fn note_successor(life: &mut Life<'_>, who: Person, id: RoomId) -> Result<()> {
+    let ranks = life.model.rooms[id].people.map(|standing| standing.rank);
+    let others = EVERYBODY.filter(|one| *one != who);
+    let highest = others.map(|one| ranks[one]).max().unwrap_or_default();
+    if ranks[who] != Rank::Owner || !matches!(highest, Rank::Admin | Rank::Member) {
+        return Ok(());
+    }
+
+    let query = format!("room-show?room={}", life.names.room(id));
+    let answer = life.site.api(Host::A, &query, Value::Null).await?;
+    let room = answer.json()["result"].take();
+    let is_owner = |one: &Person| room["owners"] == json!([life.names.jid(*one)]);
+    let successor = EVERYBODY
+        .filter(|one| ranks[*one] == highest)
+        .find(is_owner);
+    let successor = successor.with_context(|| format!("the room has no successor: {room}"))?;
+    life.model.rooms[id].people[successor].set_rank(Rank::Owner);
     Ok(())
 }
 
