@@ -10,7 +10,7 @@ use crate::payload::hints;
 use crate::stanza::Stanza;
 
 /// The namespace of XEP-0446.
-const FILE_METADATA: &str = "urn:xmpp:file:metadata:0";
+pub(super) const FILE_METADATA: &str = "urn:xmpp:file:metadata:0";
 /// The namespace of XEP-0449.
 const STICKERS: &str = "urn:xmpp:stickers:0";
 /// The most characters of a preview.
@@ -68,13 +68,9 @@ fn reactions(stanza: &Stanza) -> Option<String> {
 }
 
 fn own_words(stanza: &Stanza, url: Option<&str>) -> String {
-    let body = hints::body_text(stanza).unwrap_or_default();
-    let fallbacks = fallbacks(stanza);
+    let body = without_fallbacks(stanza, &[ns::REPLY, ns::FILE_SHARING, ns::OOB]);
     let mut text: String = body
         .chars()
-        .enumerate()
-        .filter(|(at, _)| !fallbacks.iter().any(|range| range.contains(at)))
-        .map(|(_, character)| character)
         .take(TEXT_MAX + url.map_or(0, str::len))
         .collect();
 
@@ -84,18 +80,28 @@ fn own_words(stanza: &Stanza, url: Option<&str>) -> String {
     text.trim().to_owned()
 }
 
-/// XEP-0428: the characters of the body that only stand in for a reply's original or for a file.
-fn fallbacks(stanza: &Stanza) -> Vec<Range<usize>> {
+/// XEP-0428: the body without the characters that only stand in for the specifications with these namespaces.
+pub(super) fn without_fallbacks(stanza: &Stanza, namespaces: &[&str]) -> String {
+    let body = hints::body_text(stanza).unwrap_or_default();
+    let fallbacks = fallbacks(stanza, namespaces);
+    if fallbacks.is_empty() {
+        return body;
+    }
+    body.chars()
+        .enumerate()
+        .filter(|(at, _)| !fallbacks.iter().any(|range| range.contains(at)))
+        .map(|(_, character)| character)
+        .collect()
+}
+
+fn fallbacks(stanza: &Stanza, namespaces: &[&str]) -> Vec<Range<usize>> {
     let mut ranges = Vec::new();
     for child in stanza
         .children()
         .filter(|child| child.is("fallback", ns::FALLBACK))
     {
         let fallback = child.element();
-        if !matches!(
-            fallback.attr("for"),
-            Some(ns::REPLY | ns::FILE_SHARING | ns::OOB)
-        ) {
+        if !namespaces.contains(&fallback.attr("for").unwrap_or_default()) {
             continue;
         }
 
