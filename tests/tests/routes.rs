@@ -201,6 +201,9 @@ fn upload_cases() -> Vec<Case> {
         upload("get", INFO, "query"),
         upload("get", ITEMS, "query"),
         upload("get", "urn:xmpp:http:upload:0", "request").attributes("filename='a' size='1'"),
+        upload("set", "urn:eider:upload:0", "delete")
+            .attributes("url='https://localhost/files/none/a'")
+            .everyone(Refused("item-not-found")),
         proxy("get", INFO, "query"),
         proxy("get", ITEMS, "query"),
         proxy("get", "http://jabber.org/protocol/bytestreams", "query"),

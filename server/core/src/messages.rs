@@ -3,6 +3,7 @@
 pub mod cross_member;
 pub mod delivery;
 pub mod federation;
+pub mod file_use;
 pub mod message;
 pub mod notices;
 pub mod pipeline;

@@ -8,6 +8,7 @@ use eider_base::clock;
 use eider_base::errors::storage_error;
 use eider_base::metrics::Metrics;
 use eider_config::{Config, Feature, Host};
+use eider_core::messages::file_use;
 use eider_core::spec::{Component, Spec, Status, Target};
 use eider_storage::{AccountId, Reserved, Storage, Timestamp, Upload, UploadLimits, UploadPurpose};
 use eider_uploads::store;
@@ -60,14 +61,24 @@ pub fn info(config: &Config, host: &Host) -> Info {
     }
 }
 
-/// The route for slot requests. `files` is `None` if no store is configured.
+/// The routes for slot requests and deletions. `files` is `None` if no store is configured.
 pub fn routes(
     storage: &Arc<dyn Storage>,
     files: Option<&Arc<Files>>,
     metrics: &Arc<Metrics>,
 ) -> Vec<Route> {
     let parts = Arc::new((storage.clone(), files.cloned(), metrics.clone()));
-    vec![Route {
+    let deletions = Route {
+        target: TARGET,
+        ns: ns::EIDER_UPLOAD,
+        name: "delete",
+        access: Access::Anyone,
+        switch: Some(Feature::Uploads),
+        handler: handler(storage, |storage, request| async move {
+            delete(&*storage, &request).await
+        }),
+    };
+    let slots = Route {
         target: TARGET,
         ns: ns::UPLOAD,
         name: "request",
@@ -76,7 +87,48 @@ pub fn routes(
         handler: handler(&parts, |parts, request| async move {
             answer(&*parts.0, parts.1.as_deref(), &parts.2, &request).await
         }),
-    }]
+    };
+    vec![slots, deletions]
+}
+
+/// Deletes one of the requester's files, unless a message of hers still has it.
+async fn delete(storage: &dyn Storage, request: &Request) -> Answer {
+    let refuse = |condition: StanzaCondition, text: &str| StanzaError::new(condition).text(text);
+    let session = request.own_session()?;
+    let id = request
+        .payload
+        .attr("url")
+        .and_then(|url| url.rsplit('/').nth(1));
+    let (Some(id), true) = (id, request.set) else {
+        let text = "The request must have the type set, and the URL of a file";
+        return Err(refuse(StanzaCondition::BadRequest, text));
+    };
+    let host = request.host();
+    let upload = storage.upload_get(id).await;
+    let upload = upload.map_err(|error| storage_error(&error))?;
+    let upload = upload.filter(|one| Some(one.account) == session.account && one.host == host.name);
+    let Some(upload) = upload else {
+        return Err(refuse(
+            StanzaCondition::ItemNotFound,
+            "You have no such file",
+        ));
+    };
+    if !request.config.archive.full_text || !host.has(Feature::Archive) {
+        let text = "Without a searchable archive, it is unknown whether a message has this file";
+        return Err(refuse(StanzaCondition::NotAllowed, text));
+    }
+
+    let (owner, service) = ((&session.bare, upload.account), host.rooms_domain());
+    let is_used = file_use::is_used(storage, owner, &service, id).await;
+    if is_used.map_err(|error| storage_error(&error))? {
+        return Err(refuse(
+            StanzaCondition::Conflict,
+            "One of your messages still has this file",
+        ));
+    }
+    let expired = storage.upload_expire(upload.account, id, clock::timestamp());
+    expired.await.map_err(|error| storage_error(&error))?;
+    Ok(None)
 }
 
 async fn answer(

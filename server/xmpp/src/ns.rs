@@ -368,6 +368,8 @@ namespaces! {
     EIDER_CARBONS = "urn:eider:carbons:0";
     /// Eider's own: the names of several people in one request
     EIDER_NAMES = "urn:eider:names:0";
+    /// Eider's own: a user deletes the file of a retracted message
+    EIDER_UPLOAD = "urn:eider:upload:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357
