@@ -176,6 +176,20 @@ async fn a_link_from_the_account_page_can_include_a_room() -> Result<()> {
 }
 
 #[tokio::test]
+async fn an_invitee_learns_the_inviters_name_and_her_own_user_name() -> Result<()> {
+    let server = with_anna("").await?;
+    server.json_rows(&["user", "profile", "anna@localhost", "--name", "Anna <Berg>"])?;
+    let path = link(&server, &["invite", "--from", "anna@localhost"])?;
+    let page = get(&server, &path, "").await?;
+    page.expect(200, &["Anna &lt;Berg&gt; (anna@localhost) invites you"]);
+
+    let form = format!("display_name=Bert+Olsen&{}", password_fields(PASSWORD));
+    let page = post(&server, &path, &form).await?;
+    page.expect(200, &["Your username is “bert.olsen”"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Result<()> {
     let server = with_anna("logging.level = 'debug'").await?;
     let path = link(&server, &["invite", "--from", "anna@localhost"])?;

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use eider_config::{Config, Feature};
-use eider_storage::{Error, StoredName};
+use eider_storage::{Error, Storage, StoredName};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::privacy::Traffic;
@@ -83,6 +83,24 @@ pub fn of_people<'a>(
         }
         Ok(names)
     })
+}
+
+/// The name under which an account presents itself, for example to somebody whom it invites.
+///
+/// # Errors
+/// If the database fails.
+pub async fn of_account(storage: &dyn Storage, account: &BareJid) -> Result<Option<String>, Error> {
+    let localpart = account.localpart().unwrap_or_default();
+    let Some(id) = storage.account_id(account.domain(), localpart).await? else {
+        return Ok(None);
+    };
+    if let Some(name) = storage.profile_get(id).await?.name {
+        return Ok(Some(name));
+    }
+    let stored = storage.vcard_get(id).await?;
+    let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+    let name = card.as_ref().and_then(profile::name_in);
+    Ok(name.and_then(|name| profile::chosen(&name).name))
 }
 
 async fn in_vcard(

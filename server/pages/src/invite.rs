@@ -8,6 +8,7 @@ use axum::response::Response;
 use eider_config::Config;
 use eider_core::account::invitations::{Error, Invitation, Kind, Names};
 use eider_core::account::{assigned_names, profile};
+use eider_core::names;
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::{BareJid, localpart_from_name};
 
@@ -209,10 +210,7 @@ async fn landing(
         };
         page(texts, title, problem, body)
     } else {
-        let title = match &invitation.inviter {
-            Some(inviter) => texts.invited_by.with("inviter", inviter),
-            None => texts.invited_to.with("host", &invitation.host),
-        };
+        let title = title(pages, texts, invitation).await;
         let form = html!(
             "<p>{hint}</p>{form}",
             hint = texts.sign_up_hint,
@@ -238,6 +236,20 @@ async fn landing(
         response.headers_mut().insert(header::LINK, link);
     }
     response
+}
+
+/// Anybody can choose a name, so the inviter's address is shown too.
+async fn title(pages: &Pages, texts: &Texts, invitation: &Invitation) -> String {
+    let Some(inviter) = &invitation.inviter else {
+        return texts.invited_to.with("host", &invitation.host);
+    };
+    let storage = &*pages.parts.streams.storage;
+    match names::of_account(storage, inviter).await {
+        Ok(Some(name)) => texts
+            .invited_by
+            .with("inviter", format!("{name} ({inviter})")),
+        Ok(None) | Err(_) => texts.invited_by.with("inviter", inviter),
+    }
 }
 
 async fn room_note(pages: &Pages, texts: &Texts, invitation: &Invitation) -> Html {
@@ -363,12 +375,15 @@ fn finished(visitor: &Visitor, is_new: bool, account: &BareJid, button: Html) ->
     } else {
         (&texts.password_changed, &texts.log_in_again)
     };
+    // On an iPhone, the installed client does not share the browser's login, and the user name may have been derived.
+    let user_name = account.localpart().unwrap_or_default();
     // The link is relative, because a proxy may serve the pages below another path.
     let body = html!(
-        "<section><p>{label}</p><p class='copy'>{account}</p>{button}</section>\
+        "<section><p>{label}</p><p class='copy'>{account}</p><p>{again}</p>{button}</section>\
          <section><p>{note}</p>{apps}</section><footer><a href='../account'>{manage}</a></footer>",
         label = texts.your_address,
         account = account.as_str(),
+        again = texts.remember_user_name.with("name", user_name),
         button = button,
         note = note,
         apps = apps::list(texts, visitor.platform, false),

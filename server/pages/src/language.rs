@@ -87,6 +87,7 @@ texts! {
     qr_code,
     welcome,
     your_address,
+    remember_user_name,
     log_in_with_app,
     open_chat,
     manage_account,
