@@ -130,6 +130,7 @@ impl Room {
 
     /// Applies and announces a change that has been stored.
     pub(crate) fn apply_update(&mut self, update: Update, out: &mut Effects) {
+        let messages = self.membership_messages(&update);
         match update {
             Update::RankChanges(ranks) => self.apply_ranks(ranks, NO_LONGER_MEMBER, out),
             Update::Config(config, ranks) => {
@@ -160,6 +161,7 @@ impl Room {
                 self.announce_destruction(destroy.as_ref(), by.as_ref(), out)
             }
         }
+        out.0.extend(messages);
     }
 
     /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.

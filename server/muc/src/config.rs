@@ -89,6 +89,9 @@ pub struct RoomConfig {
     /// The age at which messages are deleted. With 0, only the server's limit applies.
     #[serde(skip_serializing_if = "is_zero")]
     pub retention_days: u32,
+    /// Whether a message reports each change of the members. See `membership_messages.rs`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub announces_members: bool,
 }
 
 fn is_zero(number: &u32) -> bool {
@@ -130,6 +133,7 @@ impl Default for RoomConfig {
             hides_history: false,
             open_subscriptions: true,
             retention_days: 0,
+            announces_members: false,
         }
     }
 }
@@ -184,7 +188,7 @@ const TEXTS: [Text; 4] = [
     }),
 ];
 
-const SWITCHES: [Switch; 13] = [
+const SWITCHES: [Switch; 14] = [
     (
         "muc#roomconfig_enablelogging",
         "Public log: if the room is open, anyone may read its archive without joining",
@@ -242,6 +246,11 @@ const SWITCHES: [Switch; 13] = [
         "x-muc#roomconfig_hidehistory",
         "Members see only the messages sent after they were added",
         |c| &mut c.hides_history,
+    ),
+    (
+        "x-muc#roomconfig_announcemembers",
+        "Record in the history who has joined or left a private group",
+        |c| &mut c.announces_members,
     ),
     (
         ALLOW_SUBSCRIPTION,

@@ -38,6 +38,7 @@ mod invitation_links;
 mod invite;
 mod iq;
 mod loading;
+mod membership_messages;
 mod mentions;
 mod message;
 mod moderation;

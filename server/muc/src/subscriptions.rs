@@ -40,7 +40,7 @@ use crate::room::{Effect, Incoming, Room};
 use crate::{nick, refuse, role};
 
 /// The id of an event that is not in the archive.
-fn random_id() -> String {
+pub(crate) fn random_id() -> String {
     u64::from_be_bytes(eider_base::random::bytes()).to_string()
 }
 

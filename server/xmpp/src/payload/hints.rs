@@ -65,7 +65,7 @@ fn conversational(namespace: &str, name: &str) -> bool {
     match namespace {
         ns::CLIENT => name == "body",
         ns::REACTIONS | ns::RETRACTION | ns::FASTENING => true,
-        ns::FILE_SHARING => true,
+        ns::FILE_SHARING | ns::EIDER_MEMBERSHIP => true,
         ns::EME => name == "encryption",
         ns::JINGLE_MESSAGE => true,
         _ => is_marker(namespace, name),

@@ -1,0 +1,72 @@
+//! Archived messages that say who has become a member of a private group, or has stopped being one. Presence would reach only
+//! the occupants of the moment.
+
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::stanza::Stanza;
+
+use crate::affiliation::Entry;
+use crate::change::Update;
+use crate::room::{Effect, Room};
+use crate::subscriptions::random_id;
+
+/// A larger change would flood the history, and is not announced.
+const ROWS_MAX: usize = 20;
+
+impl Room {
+    /// The messages for an update that is about to be applied.
+    pub(crate) fn membership_messages(&self, update: &Update) -> Vec<Effect> {
+        let (Update::RankChanges(ranks) | Update::Config(_, ranks)) = update else {
+            return Vec::new();
+        };
+        let config = &self.config;
+        // Only in such a room may everybody who reads the messages see the list of members.
+        let is_private_group = config.members_only && config.shows_jids && config.is_permanent();
+        let is_announced = config.announces_members && is_private_group && self.is_archived();
+        if !is_announced || ranks.affiliations.len() > ROWS_MAX {
+            return Vec::new();
+        }
+
+        let requester = ranks.by.as_ref().map(|input| &input.from.bare);
+        let mut effects = Vec::new();
+        for row in &ranks.affiliations {
+            let was_member = self.affiliations.own(&row.jid) >= Affiliation::Member;
+            let is_member = Entry::from(row).affiliation >= Affiliation::Member;
+            // Domains and the room's own address can have an affiliation too.
+            if was_member != is_member
+                && let Ok(account) = BareJid::parse(&row.jid)
+                && account.localpart().is_some()
+                && account != self.jid
+            {
+                let change = if is_member {
+                    "joined"
+                } else if requester == Some(&account) {
+                    "left"
+                } else {
+                    "removed"
+                };
+                effects.push(self.membership_message(&account, change));
+            }
+        }
+        effects
+    }
+
+    /// The account counts as the sender, so that erasing its messages removes this one too.
+    fn membership_message(&self, account: &BareJid, change: &str) -> Effect {
+        let membership = Element::new("membership", ns::EIDER_MEMBERSHIP)
+            .with_attr("change", change)
+            .with_attr("jid", account.as_str());
+        let message = Element::new("message", ns::CLIENT)
+            .with_attr("from", self.jid.as_str())
+            .with_attr("type", "groupchat")
+            .with_attr("id", random_id())
+            .with_child(membership);
+        Effect::Commit {
+            stanza: Stanza::from_element(&message),
+            sender: account.to_jid(),
+            is_archived: true,
+        }
+    }
+}
