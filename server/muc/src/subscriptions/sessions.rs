@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::tasks;
+use eider_base::{retry, tasks};
 use eider_core::conversations::recent_subscriptions;
 use eider_core::messages::writer::Stored;
 use eider_core::peers::{handled, messages};
@@ -297,6 +297,7 @@ impl Rooms {
                 match rooms.0.update_seats(&session, &reason).await {
                     Ok(seats) => return rooms.report_seats(&session, seats).await,
                     Err(error) => {
+                        retry::report_if_permanent("read subscriptions to rooms", &error);
                         tracing::debug!(%error, "cannot read an account's subscriptions to rooms; retrying")
                     }
                 }
