@@ -132,6 +132,16 @@ fn a_sleeping_phone_that_resumes_in_a_cluster_has_missed_nothing() {
 }
 
 #[test]
+fn nothing_is_lost_or_undone_in_moderated_groups() {
+    let form: &[&str] = if is_long() {
+        &["--groups=300"]
+    } else {
+        &["--groups=0", "--group-count=12", "--disturbances=stop,kill"]
+    };
+    block_on(lossless(form));
+}
+
+#[test]
 fn nothing_is_lost_for_a_hook() {
     block_on(lossless(&[
         "--hooks",

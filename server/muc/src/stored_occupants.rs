@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::fault::Pause;
+use eider_base::retry;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{AccountId, Error, RoomOccupant};
 use eider_xmpp::jid::Jid;
@@ -231,6 +232,7 @@ impl Task {
     }
 
     fn repair_later(&mut self, error: &Error) {
+        retry::report_if_permanent("store a room's occupants", error);
         tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
         let (delay, turn) = (sleep(REPAIR_INTERVAL), self.shared.turns.storing.turn());
         self.stored_list = StoredList::Failed(Box::pin(async move {
