@@ -73,6 +73,14 @@ impl Room {
     /// Ends the requester's affiliation. The last owner leaves the room to an admin or a member.
     fn unregister(&self, input: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         let account = &input.from.bare;
+        // The room of a shared group is its own owner. The group gives each membership only once, so there would be no way back.
+        if self.affiliations.owners.contains(self.jid.as_str())
+            && self.affiliations.own(account.as_str()) >= Affiliation::Member
+        {
+            let text = "the members of this room are managed by an administrator";
+            return Err(refuse(StanzaCondition::NotAllowed).text(text));
+        }
+
         let own = Entry::unaffiliated(self.affiliations.get(account.as_str()));
         let mut rows = vec![own.stored(account.as_str())];
         if self.affiliations.would_lose_last_owner(&rows) {
