@@ -9,6 +9,7 @@ mod events;
 mod large;
 mod mutes;
 mod tables;
+mod visits;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
