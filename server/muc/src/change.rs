@@ -196,6 +196,9 @@ impl Room {
                 }));
             } else if let Some(occupant) = self.occupants.get_mut(&new.key) {
                 let was = std::mem::replace(&mut occupant.role, new.role);
+                if self.affiliations.is_muted(&occupant.account) {
+                    occupant.drop_status();
+                }
                 occupant.clear_cached_presence();
                 to_announce.push((new.key, was, new.reason));
             }

@@ -47,8 +47,18 @@ pub(crate) fn permitted_part(message: Stanza) -> Result<Stanza, StanzaError> {
 pub(crate) fn is_status(child: &Child<'_>) -> bool {
     !matches!(
         (&*child.ns, child.name),
-        (ns::CLIENT, "show" | "priority") | (ns::CAPS | ns::CAPS2 | ns::VCARD_UPDATE, _)
+        (ns::CLIENT, "show" | "priority") | (ns::CAPS | ns::CAPS2 | ns::VCARD_UPDATE | ns::HATS, _)
     )
+}
+
+impl Occupant {
+    /// Removes the status that it had set before it was muted.
+    pub(crate) fn drop_status(&mut self) {
+        for client in &mut self.clients {
+            let presence = client.last_presence();
+            client.presence = presence.rewrite().strip(&is_status).build().into_bytes();
+        }
+    }
 }
 
 /// Whether a stored row records a mute.
