@@ -9,8 +9,6 @@
 //! the nickname is checked by `Task::check_assigned_name`. A change that reserves a nickname in the user's affiliation entry is
 //! checked by `Shared::check_reservations`.
 
-use std::collections::HashMap;
-
 use eider_base::errors::storage_error;
 use eider_core::account::assigned_names::{holders, holders_by_name};
 use eider_core::sessions::SessionHandle;
@@ -27,11 +25,9 @@ use crate::change::{Change, NewRole, RankChanges};
 use crate::nick_lookups::Lookup;
 use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::Shared;
-use crate::task::{Job, RoomState, Task, Work};
+use crate::task::{Job, RoomState, Task};
 use crate::{nick, refuse};
 
-/// The most presences whose nicknames are looked up in one query.
-const PRESENCES_MAX: usize = 64;
 /// The highest number that is appended to a displaced nickname.
 const NUMBER_MAX: u8 = 99;
 const TAKEN: &str =
@@ -199,33 +195,12 @@ impl Shared {
     }
 }
 
-impl Job {
-    /// The presence that this job handles, if it is one.
-    pub(crate) fn presence(&self) -> Option<&Incoming> {
-        match &self.work {
-            Work::Event(Event::Received(input, _)) if input.stanza.kind() == Kind::Presence => {
-                Some(input)
-            }
-            _ => None,
-        }
-    }
-}
-
 impl Task {
-    /// Handles a presence and those that are queued behind it, with one query for all their nicknames. If the room waited for the
-    /// database at each join, every occupant would get each newcomer's presence in a write of its own.
-    pub(crate) async fn handle_presences(&mut self, first: Job) {
-        let mut jobs = vec![first];
-        // The first job that is not a presence ends the batch. It cannot be put back in the queue, so it waits in `deferred_job`.
-        while jobs.len() < PRESENCES_MAX && self.deferred_job.is_none() {
-            match self.jobs.try_recv() {
-                Ok(job) if job.presence().is_some() => jobs.push(job),
-                Ok(other) => self.deferred_job = Some(other),
-                Err(_) => break,
-            }
-        }
+    /// Looks up the nicknames of a batch of presences with one query. If the room waited for the database at each join, every
+    /// occupant would get each newcomer's presence in a write of its own.
+    pub(crate) async fn fetch_nick_holders(&mut self, jobs: &[Job]) {
         // With two or more presences, fetch the holders in advance. `claim_nick` takes them from `nick_holders`.
-        if let (RoomState::Room(room), [_, _, ..]) = (&self.state, &*jobs) {
+        if let (RoomState::Room(room), [_, _, ..]) = (&self.state, jobs) {
             let presences = jobs.iter().filter_map(Job::presence);
             let nicks = Vec::from_iter(presences.filter_map(|input| {
                 let nick = room.wanted_nick(input)?;
@@ -239,10 +214,6 @@ impl Task {
                 self.nick_holders = holders.unwrap_or_default();
             }
         }
-        for job in jobs {
-            self.handle_job(job).await;
-        }
-        self.nick_holders = HashMap::new();
     }
 
     /// Checks the nickname of a join or a nickname change. Returns the reply if it is refused.

@@ -27,9 +27,13 @@ impl Task {
     /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
     pub(crate) async fn run_all_effects(
         &mut self,
-        out: Effects,
+        mut out: Effects,
         done: &mut Option<oneshot::Sender<Stored>>,
     ) {
+        // The effects of earlier presences in the same batch come first.
+        if let Some(gathered) = self.gathered.as_mut().filter(|_| !out.0.is_empty()) {
+            out.0.splice(..0, gathered.effects.drain(..));
+        }
         self.store_announced(&out, &VecDeque::new()).await;
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
@@ -49,11 +53,11 @@ impl Task {
 
     /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
     ///
-    /// Four effects write to one client. `Answer` is a reply, which even a full mailbox accepts. `Show` gives a joining client
+    /// Five effects write to one client. `Answer` is a reply, which even a full mailbox accepts. `Show` gives a joining client
     /// another occupant's presence or a message from the history, unless it blocks the sender. If its block list cannot be read,
     /// the client is removed (`Event::Lost`), because its view would be incomplete. `Send` is any other stanza; if the mailbox
     /// refuses an IQ, the room gets an error reply on the client's behalf. `Read` fetches the next page of missed messages for a
-    /// client that has fallen behind.
+    /// client that has fallen behind. `Respond` passes back the response to a forwarded request.
     ///
     /// Three answer a request in the background: `Account` from an occupant's account (for example with its vCard), `Archive`
     /// from the room's archive, and `Card` with the room's own vCard.

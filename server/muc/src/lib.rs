@@ -51,6 +51,7 @@ mod operator_commands;
 mod operator_queries;
 mod owner;
 mod presence;
+mod presence_batches;
 mod push;
 mod rate_limit;
 mod read_position;

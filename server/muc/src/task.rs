@@ -41,6 +41,7 @@ use crate::duplicates::{ArchivedDigests, SenderKey, sender_key};
 use crate::federated_users::FederatedUsers;
 use crate::moderation::Redaction;
 use crate::notifications::Post;
+use crate::presence_batches::Gathered;
 use crate::read_position::ReadPosition;
 use crate::rejoin::SeatReport;
 use crate::room::{Effects, Event, Incoming, Room};
@@ -161,6 +162,8 @@ pub struct Task {
     /// For each nickname in the batch of presences being handled, the accounts that have it as their assigned name. One query
     /// fills this for the whole batch.
     pub(crate) nick_holders: HashMap<String, Vec<BareJid>>,
+    /// Set while a batch of presences is handled in a cluster.
+    pub(crate) gathered: Option<Gathered>,
     /// Tracks whether the current configuration has been applied.
     config: ConfigWatch,
     /// Wakes the task when the configuration changes.
@@ -205,6 +208,7 @@ impl Task {
             committing: VecDeque::new(),
             deferred_job: None,
             nick_holders: HashMap::new(),
+            gathered: None,
             since_trim: 0,
             last_message_at: Instant::now(),
             notifier: None,
@@ -238,6 +242,7 @@ impl Task {
                     tracing::error!(room = %self.jid, "a room's task panicked; reloading the room");
                     self.shared.metrics.panics.inc();
                     self.nick_holders.clear();
+                    self.gathered = None;
                     self.discard_state();
                 }
             }
@@ -413,7 +418,7 @@ impl Task {
         &mut self,
         event: Event,
         is_chat: bool,
-        done: Option<oneshot::Sender<Stored>>,
+        mut done: Option<oneshot::Sender<Stored>>,
     ) {
         if let Some(refusal) = self.check_policies(&event).await {
             return self.run_effects(refusal, done).await;
@@ -422,18 +427,26 @@ impl Task {
             return self.run_effects(refusal, done).await;
         }
         // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
+        let mut joiner = None;
         if let Event::Received(input, _) = &event
             && input.stanza.kind() == Kind::Presence
             && input.stanza.has("x", ns::MUC)
         {
             delivery::note_blocks(&self.shared.cache, &input.from).await;
+            let room = self.room();
+            if room.is_some_and(|room| room.occupants().of(input.from.key).is_none()) {
+                joiner = Some(input.from.clone());
+            }
         }
-        let out = match &self.state {
+        let mut out = match &self.state {
             // The event was already queued when the service was disabled.
             _ if self.is_disabled => refuse_while_disabled(&event),
             RoomState::Room(_) => self.apply(event),
             RoomState::Nothing(_) | RoomState::Unloaded(_) => self.without_room(event).await,
         };
+        if self.room().is_some() && self.gather(&mut out, joiner, &mut done) {
+            return;
+        }
         self.run_effects(out, done).await;
         if !is_chat {
             self.check_stored_roles();

@@ -93,6 +93,9 @@ impl Group {
     pub async fn step(&mut self) -> Result<()> {
         let weighted = STEPS.iter().flat_map(|(step, weight)| vec![*step; *weight]);
         let weighted: Vec<Step> = weighted.collect();
+        if self.random.below(8) == 0 {
+            return self.step_together().await;
+        }
         loop {
             let step = weighted[self.random.below(weighted.len() as u64) as usize];
             let device = self.random.below(DEVICES as u64) as usize;
@@ -101,6 +104,29 @@ impl Group {
                 return self.settle().await;
             }
         }
+    }
+
+    /// All devices send a presence at once, so that the room handles them in one batch. Only the last may leave, because it can
+    /// still get the events of the others.
+    async fn step_together(&mut self) -> Result<()> {
+        let (inside, outside): (Vec<usize>, Vec<usize>) =
+            (0..DEVICES).partition(|device| self.model.devices[*device].visit.is_some());
+        let mut steps: Vec<_> = outside
+            .into_iter()
+            .map(|device| (Step::Join, device))
+            .collect();
+        for device in &inside {
+            let kinds = if inside.last() == Some(device) { 3 } else { 2 };
+            let step = [Step::Status, Step::Rename, Step::Leave][self.random.below(kinds) as usize];
+            steps.push((step, *device));
+        }
+
+        for (step, device) in steps {
+            if self.is_possible(step, device) {
+                self.take(step, device).await?;
+            }
+        }
+        self.settle().await
     }
 
     /// Checks that a newcomer sees the same as the others, and that each of them is still attached to the room.
