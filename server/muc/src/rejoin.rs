@@ -11,6 +11,7 @@
 //! (XEP-0352) gets the joins and leaves since its step later. One that is `Behind` has to catch up from its position and step: it
 //! gets messages from the archive, and other broadcasts from the room's *notes*, which are copies in memory.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -214,8 +215,17 @@ impl Task {
             self.update_seat(session);
         }
         // Missed joins and leaves wait while the client is inactive (XEP-0352).
-        if out.0.is_empty() && session.is_awake() {
-            return self.wake(session).await;
+        if !out.0.is_empty() || !session.is_awake() {
+            return out;
+        }
+        let out = self.wake(session).await;
+        // The presence of a role that the room hides has no step, so it is unknown whether the client has its own.
+        if let Some(room) = self.room()
+            && let Some(occupant) = room.occupants.of(session.key)
+            && !room.config.broadcast.has(occupant.role)
+            && let Some(own) = room.own_presence(session.key)
+        {
+            self.send(session, own, &VecDeque::new());
         }
         out
     }

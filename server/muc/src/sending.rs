@@ -17,7 +17,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::delivery;
 use crate::read_position::{DeliveryState, FIRST_STEP};
-use crate::room::{Effect, Effects};
+use crate::room::{Effect, Effects, Frame};
 use crate::service::{Rooms, Shared};
 use crate::task::{Job, RoomState, Task, Work};
 
@@ -52,7 +52,7 @@ impl Rooms {
 
 impl Task {
     /// The step up to which a client has everything once it has its own presence, and whether that step is new. It is if the next
-    /// broadcast among the effects leaves the client out. `None` if the stanza is no such presence, or the client is behind.
+    /// broadcast among the effects is the others' copy. `None` if the stanza is no such presence, or the client is behind.
     fn own_step(
         &self,
         to: &SessionHandle,
@@ -70,14 +70,15 @@ impl Task {
             return None;
         }
 
+        let is_same_presence = |frame: &Frame| {
+            frame.except.contains(&to.key) && frame.forms.with_jid.from() == stanza.from()
+        };
         let frame = next.iter().take(LOOKAHEAD_MAX).find_map(Effect::frame);
-        Some(
-            if frame.is_some_and(|frame| frame.except.contains(&to.key)) {
-                (room.live_position().step + 1, true)
-            } else {
-                (room.notes.newest_step, false)
-            },
-        )
+        Some(if frame.is_some_and(is_same_presence) {
+            (room.live_position().step + 1, true)
+        } else {
+            (room.notes.newest_step, false)
+        })
     }
 
     /// Sends a reply, which is followed by the effects `next`. A local session always accepts it, but the queue for a remote server

@@ -210,8 +210,8 @@ impl Task {
         let began = Instant::now();
         while let Err(error) = self.write_occupants(room, &write).await {
             // A member that was declared dead must announce nothing, and is about to exit.
-            let must_wait = error.is_transient() || matches!(error, Error::Fenced);
-            if !must_wait || began.elapsed() >= ANNOUNCEMENT_TIMEOUT {
+            let may_pass = error.is_transient() && began.elapsed() < ANNOUNCEMENT_TIMEOUT;
+            if !may_pass && error != Error::Fenced {
                 return self.repair_later(&error);
             }
             sleep(RETRY_INTERVAL).await;
@@ -241,17 +241,12 @@ impl Task {
         }));
     }
 
-    /// Has the list written again, unless a write is due anyway.
-    pub(crate) fn mark_list_stale(&mut self) {
-        if self.stored_list.is_current() {
-            self.stored_list = StoredList::Stale;
-        }
-    }
-
     /// Has the list written again if the granted roles have changed without an announcement, as when they expire.
     pub(crate) fn check_stored_roles(&mut self) {
-        if matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
-            self.mark_list_stale();
+        if self.stored_list.is_current()
+            && matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles)
+        {
+            self.stored_list = StoredList::Stale;
         }
     }
 }

@@ -142,6 +142,11 @@ impl StoredSteps {
         self.steps.insert(topic, step);
     }
 
+    /// Forgets a topic before the whole list is written.
+    pub fn forget(&mut self, topic: &Topic) {
+        self.steps.remove(topic);
+    }
+
     /// Forgets the topics up to this step.
     pub fn forget_up_to(&mut self, room: &BareJid, last: u64) {
         let forgotten = self.steps.extract_if(.., |_, step| *step <= last);

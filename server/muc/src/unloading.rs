@@ -20,6 +20,7 @@ use crate::change::Change;
 use crate::occupant::{Client, Occupant};
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::Room;
+use crate::stored_steps::Topic;
 use crate::task::{RoomState, Task};
 
 /// Limits for retrying the last write of the occupant list.
@@ -109,6 +110,8 @@ impl Task {
                 if !is_in_cluster {
                     let known = room.step_known_to_all();
                     room.stored_steps.forget_up_to(&self.jid, known);
+                    // Without seats, all inactive clients continue from step 0, and would be removed for the sake of one.
+                    room.stored_steps.forget(&Topic::Dropped);
                 }
                 Some(StoredOccupants::of(&room, room.live_position()))
             }

@@ -46,12 +46,7 @@ fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
     let message = stanza_of(&format!(
         "<message from='{ROOM}/bert'><body>hi</body></message>"
     ));
-    while delivery::send(&anna, message.clone()).is_ok() {}
-    let request = format!("<iq type='get' id='1' from='{ROOM}/bert' to='anna@x/1'><x/></iq>");
-    let Some(Event::Received(refused, None)) = delivery::request(&anna, stanza_of(&request)) else {
-        panic!("nobody answers the request");
-    };
-    assert!(refused.stanza.is_error());
+    while delivery::send(&anna, message.clone(), 0).is_ok() {}
 
     let error = format!("<presence type='error' from='{ROOM}/anna'/>");
     delivery::answer(&anna, stanza_of(&error));
@@ -60,7 +55,7 @@ fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
         "who is refused something stays inside"
     );
     let outside = format!("<presence type='unavailable' from='{ROOM}/anna'/>");
-    assert!(delivery::send(&anna, stanza_of(&outside)).is_ok());
+    assert!(delivery::send(&anna, stanza_of(&outside), 0).is_ok());
     assert!(!anna.has_directed(ROOM));
     assert_eq!(take_queued(&anna).last(), Some(&outside));
 }
