@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 use eider_storage::{Position, Timestamp};
 use eider_xmpp::payload::muc::{Role, user};
 use eider_xmpp::stanza::{Kind, Stanza};
+use smallvec::SmallVec;
 
 use crate::delivery::is_unavailable_presence;
 use crate::nick;
@@ -60,6 +61,8 @@ struct Note {
     forms: Forms,
     /// Whether all occupants saw real JIDs at that time.
     showed_jids: bool,
+    /// The keys of the sessions that got their own copy instead.
+    except: SmallVec<[u64; 2]>,
 }
 
 /// The recent broadcasts that are not archived, kept for clients that catch up.
@@ -163,6 +166,7 @@ impl Room {
                     joined_step: 0,
                     forms,
                     showed_jids: false,
+                    except: SmallVec::new(),
                 });
             }
         }
@@ -247,6 +251,7 @@ impl Room {
                 joined_step: frame.joined_step,
                 forms: frame.forms.clone(),
                 showed_jids: self.config.shows_jids,
+                except: frame.except.clone(),
             }),
         }
         before
@@ -273,7 +278,9 @@ impl Room {
             let stanza = &note.forms.with_jid;
             !(is_unavailable_presence(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
-        let notes = notes.filter(|note| note.step > since && is_relevant(note));
+        let notes = notes.filter(|note| {
+            note.step > since && !note.except.contains(&session) && is_relevant(note)
+        });
         let mut changed = self.changed_since(since);
         // The client's own presence is replayed even if the room does not broadcast the presence of its role.
         changed.retain(|occupant| occupant.jid != own.jid);

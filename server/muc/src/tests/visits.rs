@@ -87,6 +87,20 @@ fn a_session_that_has_moved_gets_only_what_it_has_missed() {
 }
 
 #[test]
+fn a_client_that_is_behind_gets_its_own_change_of_nickname_only_once() {
+    let mut bench = Bench::new(RoomConfig::default(), &[]);
+    let anna = client("anna@x/1");
+    join(&mut bench, &anna, "anna");
+    let received = bench.room.live_position().step;
+
+    let delivered = bench.ask(&anna, &format!("<presence to='{ROOM}/anne'/>"));
+    assert_eq!(seen_by(&delivered, "anna@x/1"), ["-anna", "anne"]);
+    let missed = bench.room.missed_broadcasts(anna.key, received);
+    let missed = missed.expect("she is inside");
+    assert_eq!(presences(missed.iter().map(|(_, stanza)| stanza)), ["anne"]);
+}
+
+#[test]
 fn a_new_session_ends_the_visit_of_its_predecessor() {
     let mut bench = Bench::new(RoomConfig::default(), &[]);
     join(&mut bench, &client("anna@x/1"), "anna");
