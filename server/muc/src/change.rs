@@ -195,11 +195,7 @@ impl Room {
                     reason: new.reason,
                 }));
             } else if let Some(occupant) = self.occupants.get_mut(&new.key) {
-                let was = std::mem::replace(&mut occupant.role, new.role);
-                if self.affiliations.is_muted(&occupant.account) {
-                    occupant.drop_status();
-                }
-                occupant.clear_cached_presence();
+                let was = occupant.set_role(new.role, &self.affiliations);
                 to_announce.push((new.key, was, new.reason));
             }
         }

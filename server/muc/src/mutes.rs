@@ -52,12 +52,16 @@ pub(crate) fn is_status(child: &Child<'_>) -> bool {
 }
 
 impl Occupant {
-    /// Removes the status that it had set before it was muted.
-    pub(crate) fn drop_status(&mut self) {
-        for client in &mut self.clients {
-            let presence = client.last_presence();
-            client.presence = presence.rewrite().strip(&is_status).build().into_bytes();
+    /// Returns the previous role. If the change is a mute, the status that the occupant has set is dropped too.
+    pub(crate) fn set_role(&mut self, role: Role, affiliations: &Affiliations) -> Role {
+        if affiliations.is_muted(&self.account) {
+            for client in &mut self.clients {
+                let presence = client.last_presence();
+                client.presence = presence.rewrite().strip(&is_status).build().into_bytes();
+            }
         }
+        self.clear_cached_presence();
+        std::mem::replace(&mut self.role, role)
     }
 }
 

@@ -13,7 +13,6 @@ use eider_core::messages::writer::Stored;
 use eider_core::peers::{handled, messages};
 use eider_core::presence::{InvitableRoom, RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::joined_rooms::Seat;
 use eider_storage::AccountId;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
@@ -119,9 +118,9 @@ impl RoomPresence for WeakRooms {
             let seat = from.with_seats(|seats| seats.get(to.bare_str()));
             // A session must not move before the answer to a departure or a new nickname, which nothing would replay. It waits
             // only briefly for other presence, so that the effects normally come before those of its next stanza.
-            let changes_seat =
-                |seat: &Seat| seat.address != *to || delivery::is_unavailable_presence(&stanza);
-            let is_seat_change = seat.as_ref().is_some_and(changes_seat);
+            let left = (seat.as_ref()).filter(|_| delivery::is_unavailable_presence(&stanza));
+            let is_seat_change =
+                left.is_some() || seat.as_ref().is_some_and(|seat| seat.address != *to);
             match sessions.peers.enter(to) {
                 Ok(slot_guard) => {
                     let answer = rooms.presence_locally(from, stanza).await;
@@ -154,6 +153,9 @@ impl RoomPresence for WeakRooms {
                         handled([answer]).await;
                     }
                 }
+            }
+            if let Some(seat) = left {
+                from.remove_directed(&seat.address);
             }
             if is_join {
                 // A join produces many stanzas. Waiting until the session has taken them keeps repeated joins from growing its

@@ -112,9 +112,6 @@ impl Presence {
             return self.remote_domains.deliver(Outbound::best_effort(stamped));
         }
         self.deliver(to, &stamped).await;
-        if kind == PresenceType::Unavailable && from.is_seated(to.bare_str()) {
-            from.remove_directed(to);
-        }
         Ok(())
     }
 

@@ -39,6 +39,17 @@ pub struct Subscribed {
 }
 
 impl Seat {
+    pub fn new(address: Jid, since: i64, subscription: Option<Subscribed>) -> Seat {
+        Seat {
+            address,
+            since,
+            heard: 0,
+            step: 0,
+            is_mirrored: false,
+            subscription,
+        }
+    }
+
     /// The archive position from which the room must continue.
     pub fn position(&self) -> i64 {
         self.since.max(self.heard)
@@ -83,14 +94,7 @@ impl Seats {
             return std::mem::replace(&mut seat.address, address.clone()) != *address;
         }
         self.0.reserve_exact(1);
-        self.0.push(Seat {
-            address: address.clone(),
-            since,
-            heard: 0,
-            step: 0,
-            is_mirrored: false,
-            subscription: None,
-        });
+        self.0.push(Seat::new(address.clone(), since, None));
         true
     }
 

@@ -221,15 +221,7 @@ impl Shared {
                     _ => membership.delivered,
                 };
                 let (start, _) = self.replay_start(room, membership, received).await?;
-                added.push(Seat {
-                    address: room.to_jid(),
-                    since: start.0,
-                    step: 0,
-                    heard: 0,
-                    // The session's copy on another member (its mirror) does not have this seat yet.
-                    is_mirrored: false,
-                    subscription,
-                });
+                added.push(Seat::new(room.to_jid(), start.0, subscription));
             }
         }
         session.with_seats(|seats| {

@@ -220,17 +220,6 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     }];
     s.room_occupants_set(coven, &renamed).await.unwrap();
     assert_eq!(load_room(s, "coven").await.2, renamed);
-    let [alice, bob] = inside.clone();
-    let changed = s.room_occupants_change(coven, &inside[..1], &[]);
-    changed.await.unwrap();
-    assert_eq!(
-        load_room(s, "coven").await.2,
-        [&inside[..1], &renamed].concat()
-    );
-    let removed = [alice.jid];
-    let changed = s.room_occupants_change(coven, &inside[1..], &removed);
-    changed.await.unwrap();
-    assert_eq!(load_room(s, "coven").await.2, [bob]);
     s.room_occupants_set(coven, &[]).await.unwrap();
     assert!(load_room(s, "coven").await.2.is_empty());
     s.room_occupants_set(coven, &inside).await.unwrap();
@@ -246,6 +235,27 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
         .iter()
         .filter(|count| count.table.starts_with("room"));
     assert_eq!(left.map(|count| count.rows).sum::<u64>(), 0);
+}
+
+pub async fn single_occupants_are_changed(bench: &mut Bench) {
+    let s = &bench.storage;
+    let coven = create_room(s, "coven", "alice@example.org").await;
+    let [alice, bob, carol] = ["alice@x/a", "bob@x/b", "carol@x/c"].map(occupant);
+    let inside = [alice.clone(), bob.clone()];
+    s.room_occupants_set(coven, &inside).await.unwrap();
+
+    let renamed = RoomOccupant {
+        nick: "thirdwitch".into(),
+        ..bob
+    };
+    let changed = [renamed, carol];
+    s.room_occupants_change(coven, &changed, &[]).await.unwrap();
+    let all = [&inside[..1], &changed].concat();
+    assert_eq!(load_room(s, "coven").await.2, all);
+
+    let removed = [alice.jid, "nobody@x/n".into()];
+    s.room_occupants_change(coven, &[], &removed).await.unwrap();
+    assert_eq!(load_room(s, "coven").await.2, changed);
 }
 
 pub async fn the_last_affiliation_of_a_change_wins(bench: &mut Bench) {
