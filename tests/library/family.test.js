@@ -237,6 +237,63 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(() => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]), [true, true, 0]);
   });
 
+  test("a group's last owner has a successor, and a timeline can show who has joined or left", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const group = await anna.chat.groups.create({ name: "Choir", members: [bert.address] });
+    await bert.chat.groups.join(group);
+    const open = bert.with(group).timeline({ events: true });
+    await anna.say(group, "hello");
+    await anna.chat.groups.invite(group, carla.address);
+    await anna.chat.groups.setRole(group, carla.address, "none");
+    await anna.chat.groups.leave(group);
+    await equals(async () => (await bert.chat.groups.rights(group)).role, "owner");
+
+    const lines = (timeline) => timeline.get().messages.map(({ event, text }) => event ?? text);
+    const line = ({ address }, type) => ({ type, address });
+    const expected = [line(bert, "joined"), "hello", line(carla, "joined"), line(carla, "removed"), line(anna, "left")];
+    const laptop = await deviceOf(t, bert);
+    const opened = laptop.with(group).timeline({ events: true });
+    await equals(() => [lines(open), lines(opened), bert.texts(group)], [expected, expected, ["hello"]]);
+    await equals(() => [laptop.summary(group).latest.text, laptop.summary(group).unread], ["hello", 1]);
+    bert.with(group).markRead(open.get().messages.at(-1));
+    await equals(() => laptop.summary(group).unread, 0);
+  });
+
+  test("an absent member can be muted, and the member list shows it", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const address = await server.addUser("absent");
+    const { groups } = anna.chat;
+    const group = await groups.create({ name: "Class", members: [address] });
+    const muted = async () => (await groups.members(group)).flatMap((member) => (member.isMuted ? member.address : []));
+    await groups.setMuted(group, { address }, true);
+    await groups.setPublic(group, true);
+    await groups.setMuted(group, { address: "stranger@example.org" }, true);
+    await equals(muted, [address, "stranger@example.org"]);
+    await groups.setMuted(group, { address }, false);
+    assert.deepEqual(await muted(), ["stranger@example.org"]);
+  });
+
+  test("a retraction deletes the file, but not its forwarded copy", async (t) => {
+    const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
+    const status = async ({ file }) => (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).status;
+    const sent = await anna.say(bert, "cat", photo("cat.png"));
+    await bert.with(carla).forward(await bert.sees(anna, "cat"));
+    const copy = await carla.sees(bert, "cat");
+    await anna.with(bert).retract(sent);
+    await anna.drained();
+    assert.deepEqual([await status(sent), await status(copy)], [404, 200]);
+  });
+
+  test("a subscribed group's new name is listed at once", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    const group = "order@conference.localhost";
+    await server.command("room", "create", group, "membersonly=1", "roomname=Old", "--owner", anna.address, "--subscribe");
+    await anna.say(group, "hello");
+    await equals(() => anna.summary(group).name, "Old");
+    await server.command("room", "set", group, "roomname=New");
+    await equals(() => anna.summary(group).name, "New");
+  });
+
   test("a profile without a name in its vCard has the nickname", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     await anna.chat.people.add(bert.address);
