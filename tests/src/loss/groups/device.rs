@@ -43,6 +43,8 @@ impl Observations {
 
 pub enum Command {
     Send(String),
+    /// Names the id of a status update. A crash may lose one that the room has not confirmed, and the device then repeats it.
+    AwaitStatus(String),
     SetInactive(bool),
     LogOut,
 }
@@ -66,6 +68,7 @@ struct Session {
     /// All stanzas that it has sent. An index is also the count of stream management.
     sent: Vec<String>,
     acknowledged: usize,
+    unconfirmed_status: Option<String>,
     is_inactive: bool,
     is_ending: bool,
     /// When the current connection has bound or resumed.
@@ -141,6 +144,13 @@ impl Device {
         for stanza in &session.sent[handled..] {
             connection.push_stanza(stanza);
         }
+        let status = session.unconfirmed_status.as_ref();
+        let status = status.and_then(|id| with_id(&session.sent[..handled], id));
+        if let Some(status) = status.filter(|_| self.site.timeline.has_crash_since(Instant::now()))
+        {
+            self.with_view(|view| view.unacknowledged += 1);
+            self.send(status, &mut connection, session);
+        }
         if session.is_inactive {
             connection.push(client_state(true));
         }
@@ -184,6 +194,7 @@ impl Device {
     fn obey(&self, command: Command, connection: &mut Connection, session: &mut Session) {
         match command {
             Command::Send(stanza) => self.send(stanza, connection, session),
+            Command::AwaitStatus(id) => session.unconfirmed_status = Some(id),
             Command::SetInactive(is_inactive) => {
                 session.is_inactive = is_inactive;
                 connection.push(client_state(is_inactive));
@@ -199,7 +210,7 @@ impl Device {
     }
 
     /// Handles a stanza. Returns what to send in reply, which is already counted as unacknowledged.
-    fn receive(&self, text: &str, session: &Session) -> Result<Option<String>> {
+    fn receive(&self, text: &str, session: &mut Session) -> Result<Option<String>> {
         self.note(&format!("< {text}"));
         let stanza = parse_all(text)?.pop().context("no stanza")?;
         let is_after_crash = self.site.timeline.has_crash_since(Instant::now());
@@ -210,10 +221,9 @@ impl Device {
             if find(&stanza, "text").is_some() {
                 observations.doubtful.insert(id.to_owned());
             }
-            let mut newest_first = session.sent.iter().rev();
-            let refused = newest_first.find(|sent| sent.contains(&format!("id='{id}'")));
-            refused.cloned()
+            with_id(&session.sent, id)
         } else {
+            session.unconfirmed_status.take_if(|status| status == id);
             observations.views[self.number].observe(&stanza, &self.room, is_after_crash);
             let is_request = matches!(stanza.attr("type"), Some("get" | "set"));
             let to = stanza.attr("from").map(|from| format!(" to='{from}'"));
@@ -222,6 +232,14 @@ impl Device {
         observations.views[self.number].unacknowledged += usize::from(reply.is_some());
         Ok(reply)
     }
+}
+
+fn with_id(sent: &[String], id: &str) -> Option<String> {
+    let attribute = format!("id='{id}'");
+    sent.iter()
+        .rev()
+        .find(|stanza| stanza.contains(&attribute))
+        .cloned()
 }
 
 fn client_state(is_inactive: bool) -> &'static str {

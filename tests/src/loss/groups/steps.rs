@@ -202,8 +202,9 @@ impl Group {
             Step::Rename => self.rename(device),
             Step::Status => {
                 let status = self.unique("status");
-                self.shown(device).status = status;
-                self.send_presence(device, "");
+                self.command(device, Command::AwaitStatus(status.clone()));
+                self.shown(device).status.clone_from(&status);
+                self.send_presence(device, &status, "");
             }
             Step::Role => self.toggle_role(device),
             Step::Subject => self.change_subject(),
@@ -275,8 +276,8 @@ impl Group {
         }
     }
 
-    fn send_presence(&mut self, device: usize, children: &str) {
-        let (id, to) = (self.unique("presence"), self.address(device));
+    fn send_presence(&mut self, device: usize, id: &str, children: &str) {
+        let to = self.address(device);
         let status = &self.shown(device).status;
         let presence =
             format!("<presence id='{id}' to='{to}'><status>{status}</status>{children}</presence>");
@@ -307,7 +308,7 @@ impl Group {
         self.observations.lock().views[device].expected_events = [(view::joined(), 1)].into();
 
         let join = format!("<x xmlns='{MUC}'><history maxstanzas='0'/></x>");
-        self.send_presence(device, &join);
+        self.send_presence(device, &self.unique("join"), &join);
     }
 
     fn depart(&mut self, device: usize) {
@@ -347,7 +348,7 @@ impl Group {
             self.announce(&view::departure(&old));
             let shown = self.shown(device).clone();
             self.model.devices[device].visit = Some((new, shown));
-            self.send_presence(device, "");
+            self.send_presence(device, &self.unique("rename"), "");
         }
     }
 
