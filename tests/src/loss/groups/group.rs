@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Site;
 use super::device::{Command, Device, Observations};
-use super::model::{ACCOUNTS, Awaited, DEVICES, Expected, Model, RESOURCES, account_of};
+use super::model::{ACCOUNTS, Awaited, DEVICES, Expected, GUEST, Model, RESOURCES, account_of};
 use super::view::View;
 use crate::load::server::HOST;
 
@@ -99,9 +99,11 @@ impl Group {
         }
     }
 
-    /// Drops what has arrived as expected. A message that arrives again then differs from the model.
+    /// Drops what has arrived as expected. A message that arrives again then differs from the model. A contact's presence
+    /// that a crash has left stale is corrected.
     fn forget_settled(&mut self) {
         let mut observations = self.observations.lock();
+        observations.views[GUEST].contact_status = self.model.shown_status();
         for (expected, view) in self.model.devices.iter_mut().zip(&mut observations.views) {
             if !expected.is_inactive && view.messages == expected.messages {
                 expected.awaited.clear();

@@ -54,6 +54,11 @@ impl Model {
         (0..DEVICES).filter(is_inside).collect()
     }
 
+    /// The owner's status, if the guest may see it.
+    pub fn shown_status(&self) -> Option<String> {
+        (self.is_followed && !self.is_guest_blocked).then(|| self.owner_status.clone())
+    }
+
     /// The first thing that a device shows wrongly, or does not show yet.
     pub fn difference(
         &self,
@@ -83,7 +88,7 @@ impl Model {
         differs("is inside", view.is_inside, expected.visit.is_some())
             .or_else(|| self.room_difference(expected, view))
             .or_else(|| differs("has the messages", &messages, &expected.messages))
-            .or_else(|| self.contact_difference(device, view))
+            .or_else(|| self.contact_difference(device, view, has_crashed))
             .or_else(|| differs("has unacknowledged stanzas", view.unacknowledged, 0))
     }
 
@@ -97,18 +102,19 @@ impl Model {
             .or_else(|| differs("has the subject", &view.subject, &self.subject))
     }
 
-    fn contact_difference(&self, device: usize, view: &View) -> Option<String> {
+    fn contact_difference(&self, device: usize, view: &View, has_crashed: bool) -> Option<String> {
         if device == OWNER && self.has_subscription_request && !view.has_subscription_request {
             return Some("lacks the subscription request".to_owned());
         }
 
         let is_subscribed = matches!(view.subscription.as_str(), "to" | "from");
-        let is_shown = self.is_followed && !self.is_guest_blocked;
-        let status = is_shown.then_some(&self.owner_status);
+        let status = self.shown_status();
         match device {
-            OWNER => differs("is subscribed", is_subscribed, self.is_followed),
-            GUEST => differs("is subscribed", is_subscribed, self.is_followed)
-                .or_else(|| differs("sees the owner", view.contact_status.as_ref(), status)),
+            // Presence can stay stale if a member crashes just as it passes it on (`docs/reference/guarantees.md`).
+            GUEST if !has_crashed && view.contact_status != status => {
+                differs("sees the owner", &view.contact_status, &status)
+            }
+            OWNER | GUEST => differs("is subscribed", is_subscribed, self.is_followed),
             _ => None,
         }
     }
