@@ -32,7 +32,7 @@ use crate::load::scram::PASSWORD;
 const TRACES_MAX: usize = 30;
 
 /// What a disturbed cluster may log as a warning or an error.
-const EXPECTED_WARNINGS: [&str; 12] = [
+const EXPECTED_WARNINGS: [&str; 13] = [
     "pause point",
     // Pause points and a busy machine make a member slow.
     "the database or the CPU is overloaded",
@@ -46,6 +46,7 @@ const EXPECTED_WARNINGS: [&str; 12] = [
     // A member that was frozen finds out, and the others have ended its database connections.
     "declared",
     "database unavailable",
+    "the database is not responding",
     "this member is exiting: its lease expired",
     "is not a PostgreSQL backend process",
 ];
