@@ -72,7 +72,8 @@ impl Pause {
         static VISITS: AtomicU64 = AtomicU64::new(0);
         let seed = seed()?;
         let random = |input: u64| {
-            let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, self as u8, input));
+            let hash =
+                BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, self as u8, input));
             hash as f64 / u64::MAX as f64
         };
         if random(u64::MAX) >= ENABLED_SHARE {
