@@ -2,6 +2,7 @@
 //! each response.
 
 use std::error::Error as _;
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
-use hyper_util::client::legacy::{Client, ResponseFuture};
+use hyper_util::client::legacy::{Client, Error as SendError, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -132,20 +133,25 @@ impl Https {
     /// Why there is no response.
     pub async fn start(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
         let host = request.uri().host().unwrap_or_default().to_owned();
-        (self.send)(request).await.map_err(|error| {
-            let cause = error.source().map(causes).unwrap_or_default();
-            format!("{host} cannot be reached: {cause}")
-        })
+        let response = (self.send)(request).await;
+        response.map_err(|error| unreachable(&host, &error))
     }
 
     /// Sends a request and reads the answer to its end.
+    ///
+    /// A server can close an idle connection just as it is used again, which Node.js and Apache do after five seconds. As in
+    /// browsers, a request is therefore sent once more if its connection closes before the response begins.
     ///
     /// # Errors
     /// If no complete response arrives.
     pub async fn ask(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
         let host = request.uri().host().unwrap_or_default().to_owned();
         let answer = async {
-            let (parts, body) = self.start(request).await?.into_parts();
+            let response = match (self.send)(request.clone()).await {
+                Err(error) if is_closed_early(&error) => self.start(request).await?,
+                response => response.map_err(|error| unreachable(&host, &error))?,
+            };
+            let (parts, body) = response.into_parts();
             let body = Limited::new(body, BODY_BYTES).collect().await;
             let body =
                 body.map_err(|error| format!("cannot read the response from {host}: {error}"))?;
@@ -157,5 +163,55 @@ impl Https {
             format!("{host} did not respond within {seconds} s")
         };
         answer.map_err(timed_out)?
+    }
+}
+
+fn unreachable(host: &str, error: &SendError) -> String {
+    let cause = error.source().map(causes).unwrap_or_default();
+    format!("{host} cannot be reached: {cause}")
+}
+
+/// Whether an established connection was closed or reset before the head of a response had arrived.
+fn is_closed_early(error: &SendError) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref());
+    cause.is_some_and(|cause: &hyper::Error| {
+        cause.is_incomplete_message() || cause.source().is_some_and(|io| io.is::<io::Error>())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    async fn answer(connection: &mut TcpStream) {
+        let mut request = Vec::new();
+        while !request.ends_with(b"\r\n\r\nbody") {
+            request.push(connection.read_u8().await.unwrap());
+        }
+        let response = b"HTTP/1.1 204 No Content\r\n\r\n";
+        connection.write_all(response).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_request_survives_the_closing_of_an_idle_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            loop {
+                let (mut connection, _) = listener.accept().await.unwrap();
+                answer(&mut connection).await;
+                // It is closed when the next request has arrived.
+                let _ = connection.peek(&mut [0]).await;
+            }
+        });
+
+        let client = Https::new(RootCertStore::empty(), Duration::from_secs(60), true).unwrap();
+        for _ in 0..3 {
+            let request = Request::post(&url).body(Full::from("body")).unwrap();
+            assert_eq!(client.ask(request).await.unwrap().status(), 204);
+        }
     }
 }
