@@ -560,6 +560,9 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
+        if std::thread::panicking() {
+            eprintln!("{}", log_tail(&self.log_file()));
+        }
         if std::env::var_os("EIDER_TESTS_KEEP").is_none() {
             // Best effort: the system clears its temporary directory.
             let _ = std::fs::remove_dir_all(&self.directory);
