@@ -28,6 +28,7 @@ mod lock;
 mod maintenance;
 pub(crate) mod members;
 pub(crate) mod migrate;
+mod occupants;
 mod outbox;
 pub(crate) mod partitions;
 pub(crate) mod pool;
@@ -66,6 +67,7 @@ use crate::{Error, PostgresConfig};
 use archive_databases::{ArchiveDatabases, MOVER_CONNECTIONS};
 use connection::{Setup, error};
 use fence::Membership;
+use occupants::OccupantWrites;
 use pool::{Pool, PooledConnection, Statement};
 use replica::Replica;
 use word_index::Indexer;
@@ -86,6 +88,7 @@ pub(crate) struct Postgres {
     /// Long operations: counts, dumps and checks.
     console: Arc<Pool>,
     writer: Writer,
+    occupant_writes: Arc<OccupantWrites>,
     /// The background task that writes the archive's search index.
     indexer: Indexer,
     databases: ArchiveDatabases,
@@ -137,6 +140,7 @@ impl Postgres {
         let mover = Pool::new("mover", long, MOVER_CONNECTIONS, deadline);
         Ok(Postgres {
             databases: ArchiveDatabases::new(config, login.clone(), mover)?,
+            occupant_writes: OccupantWrites::new(login.clone()),
             login,
             indexer: Indexer::start(archive.clone()),
             archive,

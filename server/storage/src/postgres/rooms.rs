@@ -8,8 +8,8 @@
 //! and is null without a subscription. `subscribed_after` is the position at which the subscription to messages began, and
 //! `delivered` the one up to which its messages are known to have been received.
 //!
-//! `room_occupant` keeps a room's occupants over a restart. `heard` is the position up to which an occupant was sent all
-//! messages, and `live` says whether it was also sent all joins and leaves.
+//! `room_occupant` keeps a room's occupants over a restart or a failover. `heard` is the position up to which an occupant was
+//! sent all messages, and `live` says whether it was also sent all joins and leaves.
 //!
 //! A room's oldest messages may be in an *archive database*, an additional PostgreSQL database. In `archive_placement`, those are
 //! the positions above `deleted_up_to` and up to `moved_up_to`.
@@ -22,8 +22,8 @@ use sqlx::postgres::PgRow;
 
 use super::archive_databases::erasure::record_removal;
 use super::conversations::LAST_POSITION;
-use super::pool::{PooledConnection, Statement};
-use super::{Postgres, flag, get, hooks, ids, scalar};
+use super::pool::PooledConnection;
+use super::{Postgres, flag, get, hooks, ids, occupants, scalar};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
@@ -294,51 +294,6 @@ async fn destroy(
     Ok(true)
 }
 
-/// The statement that writes a room's occupants, and deletes those in `removed`, or without it all others. It is a single
-/// statement, because the room waits for the result.
-fn write_occupants<'a>(
-    room: i64,
-    occupants: &'a [RoomOccupant],
-    removed: Option<&'a [String]>,
-) -> Statement<'a> {
-    let column = |of: fn(&RoomOccupant) -> &str| occupants.iter().map(of).collect::<Vec<_>>();
-    let presences: Vec<&[u8]> = occupants.iter().map(|new| &new.presence[..]).collect();
-    let sent_up_to: Vec<i64> = occupants.iter().map(|new| new.sent_up_to.0).collect();
-    let knows_occupants: Vec<i16> = occupants
-        .iter()
-        .map(|new| new.knows_occupants.into())
-        .collect();
-    macro_rules! deleting {
-        ($selection:literal) => {
-            concat!(
-                "WITH gone AS (DELETE FROM room_occupant WHERE room = $1 AND ",
-                $selection,
-                ") INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
-                 SELECT r.id, u.* FROM room r,
-                 unnest($2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u WHERE r.id = $1
-                 ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
-                 presence = excluded.presence, heard = excluded.heard, live = excluded.live"
-            )
-        };
-    }
-    let sql = match removed {
-        Some(_) => deleting!("jid = ANY($8::text[])"),
-        None => deleting!("jid NOT IN (SELECT unnest($2::text[]))"),
-    };
-    let statement = sqlx::query(sql)
-        .bind(room)
-        .bind(column(|new| &new.jid))
-        .bind(column(|new| &new.nick))
-        .bind(column(|new| &new.role))
-        .bind(presences)
-        .bind(sent_up_to)
-        .bind(knows_occupants);
-    match removed {
-        Some(removed) => statement.bind(removed),
-        None => statement,
-    }
-}
-
 #[async_trait]
 impl Rooms for Postgres {
     async fn room_find(
@@ -469,7 +424,7 @@ impl Rooms for Postgres {
         room: AccountId,
         occupants: &[RoomOccupant],
     ) -> Result<(), Error> {
-        let statement = write_occupants(room.0, occupants, None);
+        let statement = occupants::replace(room, occupants);
         self.write(statement).await.map(drop)
     }
 
@@ -479,8 +434,8 @@ impl Rooms for Postgres {
         changed: &[RoomOccupant],
         removed: &[String],
     ) -> Result<(), Error> {
-        let statement = write_occupants(room.0, changed, Some(removed));
-        self.write(statement).await.map(drop)
+        self.check_not_taken_over()?;
+        self.occupant_writes.change(room, changed, removed).await
     }
 
     async fn room_list(

@@ -8,7 +8,7 @@
 //! subscribed event, and is null without a subscription. `subscribed_after` is the position at which the subscription to messages
 //! began, and `delivered` the position up to which the subscriber has received them.
 //!
-//! `room_occupant` has the occupants at the time the server stopped. `room_gone` reserves the names of destroyed rooms for a
+//! `room_occupant` keeps the occupants of a room over a restart. `room_gone` reserves the names of destroyed rooms for a
 //! while. It has no column for the owner who destroyed the room and may use its name again, so that owner is stored in `meta`.
 
 use async_trait::async_trait;

@@ -258,6 +258,40 @@ pub async fn single_occupants_are_changed(bench: &mut Bench) {
     assert_eq!(load_room(s, "coven").await.2, changed);
 }
 
+pub async fn concurrent_changes_of_occupants_stay_in_their_rooms(bench: &mut Bench) {
+    let s = &bench.storage;
+    let inside = ["alice@x/a", "bob@x/b"].map(occupant);
+    let mut rooms = Vec::new();
+    for number in 0..70 {
+        let room = create_room(s, &format!("r{number}"), "alice@example.org").await;
+        s.room_occupants_set(room, &inside).await.unwrap();
+        rooms.push((number, room));
+    }
+    // A room that is gone is skipped. PostgreSQL refuses a NUL, which must fail only that room's change.
+    let (_, destroyed) = rooms.remove(0);
+    s.room_destroy(destroyed, None, &[]).await.unwrap();
+    let (_, refused) = rooms.remove(0);
+
+    let joiner = [occupant("carol@x/c")];
+    let changes = rooms.iter().map(async |(number, room)| {
+        let leaver = [inside[number % 2].jid.clone()];
+        s.room_occupants_change(*room, &joiner, &leaver).await
+    });
+    let invalid = [occupant("nul\0@x/n")];
+    let (_, skipped, outcomes) = tokio::join!(
+        s.room_occupants_change(refused, &invalid, &[]),
+        s.room_occupants_change(destroyed, &joiner, &[]),
+        futures_util::future::try_join_all(changes),
+    );
+    skipped.unwrap();
+    outcomes.unwrap();
+
+    for (number, _) in rooms {
+        let expected = [inside[1 - number % 2].clone(), joiner[0].clone()];
+        assert_eq!(load_room(s, &format!("r{number}")).await.2, expected);
+    }
+}
+
 pub async fn the_last_affiliation_of_a_change_wins(bench: &mut Bench) {
     let s = &bench.storage;
     let coven = create_room(s, "coven", "alice@example.org").await;
