@@ -73,7 +73,7 @@ const PENDING_BYTES: usize = 64 * 1024 * 1024;
 /// Beyond this many unanswered bytes, senders of many messages (*bulk senders*) wait for each answer.
 const BUSY_BYTES: usize = 1024 * 1024;
 /// The timeout for answers that the caller can do without, because the message arrives in order anyway.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+pub const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for the answers to a message that is sent to all runs.
 const ASK_ALL_TIMEOUT: Duration = Duration::from_secs(5);
 

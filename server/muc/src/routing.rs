@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use eider_base::errors::unconfirmed;
 use eider_core::messages::writer::Stored;
-use eider_core::peers::{handled, messages};
+use eider_core::peers::{SHORT_TIMEOUT, handled, messages};
 use eider_core::presence::{InvitableRoom, RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
 use eider_storage::AccountId;
@@ -29,8 +29,6 @@ use crate::task::{Job, Work};
 
 /// How long a session in a cluster waits for a room to handle its departure or new nickname: longer than a failover.
 const SEAT_CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long it waits for a room on its own member to store other presence, which a crash would otherwise lose with both.
-const UPDATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Rooms {
     /// Queues a presence for a room that runs on this server. The receiver completes when the room has handled it.
@@ -130,7 +128,7 @@ impl RoomPresence for WeakRooms {
                     } else if is_seat_change {
                         let _ = timeout(SEAT_CHANGE_TIMEOUT, answer).await;
                     } else if seat.is_some() {
-                        let _ = timeout(UPDATE_TIMEOUT, answer).await;
+                        let _ = timeout(SHORT_TIMEOUT, answer).await;
                     }
                 }
                 // The room is on another member, or earlier peer messages to its slot must not be overtaken. A join gets an error
