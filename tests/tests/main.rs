@@ -41,6 +41,7 @@ mod moderation;
 mod newer_database;
 mod notifications;
 mod oidc;
+mod omemo;
 mod operators;
 mod overload;
 mod pages;

@@ -128,7 +128,7 @@ async fn revoke_a_device(xmpp: &Server, web: &Server, password: &str) -> Result<
 }
 
 /// The path of the link that a command prints.
-fn link(server: &Server, command: &[&str]) -> Result<String> {
+pub fn link(server: &Server, command: &[&str]) -> Result<String> {
     let printed = server.json_rows(command)?;
     let link = printed.first().and_then(|line| line["link"].as_str());
     let (_, token) = link

@@ -62,6 +62,7 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
         "uploads": uploads,
         "sign_in": sign_in,
         "omemo": omemo,
+        "encryption": host.is_some_and(|host| config.chat_encrypts(host)),
         "domain": host.map(|host| &host.name),
         "registration": config.registration.enabled && host.is_some_and(registration),
     });

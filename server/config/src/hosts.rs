@@ -75,6 +75,9 @@ section! {
         /// Whether retracting a one-to-one message (XEP-0424) removes its content from the archives of this host's accounts,
         /// and from their offline messages. Rooms always do this.
         pub erase_retracted: bool = false,
+        /// Whether `/chat` reads and answers end-to-end encrypted messages (OMEMO). If false, the invitation page asks app users
+        /// to turn encryption off. Apps can still encrypt between each other, and so can Converse.js with `web.omemo_directory`.
+        pub chat_encryption: bool = true,
         /// Seconds after which contacts see a disconnected session, such as that of a sleeping phone, as offline. It stays in its
         /// rooms and can still be resumed. 0 shows it as online until it expires.
         pub show_offline_after_seconds: u32 = 0,

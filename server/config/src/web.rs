@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::schema::section;
-use crate::{Config, WebTls};
+use crate::{Config, Feature, Host, WebTls};
 
 section! {
     /// Settings of the web listeners.
@@ -20,7 +20,7 @@ section! {
         pub chat_directory: Option<PathBuf> = None,
         /// Whether `/chat` serves Converse.js instead of Eider's own client. Converse.js is also at `/chat/classic`.
         pub classic_chat: bool = false,
-        /// A directory with `libomemo.esm.min.js` and `curve25519_compiled.wasm` from Converse.js, which enable end-to-end
+        /// A directory with `libomemo.esm.min.js` and `curve25519_compiled.wasm` from Converse.js, which enable its end-to-end
         /// encryption (OMEMO). `/chat` then serves Converse.js. The files are under the GPL, so Eider does not include them.
         pub omemo_directory: Option<PathBuf> = None,
         /// Additional HTTP headers for every response, for example `Strict-Transport-Security = "max-age=31536000"`.
@@ -49,6 +49,11 @@ impl Config {
             HTTPS => domain,
             port => format!("{domain}:{port}"),
         }
+    }
+
+    /// Whether Eider's own web client uses OMEMO on a host. With `web.omemo_directory`, the browsers' keys belong to Converse.js.
+    pub fn chat_encrypts(&self, host: &Host) -> bool {
+        host.chat_encryption && host.has(Feature::Pep) && self.web.omemo_directory.is_none()
     }
 }
 

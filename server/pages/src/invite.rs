@@ -78,7 +78,7 @@ pub async fn submit(
         None
     });
     let button = chat::button(&pages, texts, &account, password, room.as_deref());
-    finished(&visitor, is_new, &account, button)
+    finished(&pages.config(), &visitor, is_new, &account, button)
 }
 
 /// Refuses a display name that is assigned to somebody else.
@@ -218,7 +218,7 @@ async fn landing(
         );
         let choices = [
             section(&texts.sign_up_here, form),
-            app_section(visitor, invitation),
+            app_section(&pages.config(), visitor, invitation),
         ];
         let room = room_note(pages, texts, invitation).await;
         let body = html!(
@@ -286,27 +286,42 @@ pub async fn room_field(pages: &Pages, texts: &Texts, inviter: &BareJid) -> Resu
     ))
 }
 
-fn app_section(visitor: &Visitor, invitation: &Invitation) -> Html {
+/// Tells app users to turn encryption off, if the host's web client cannot decrypt.
+fn encryption_note(config: &Config, texts: &Texts, host: &str) -> Html {
+    let can_decrypt = config.web.omemo_directory.is_some()
+        || config
+            .host(host)
+            .is_some_and(|host| config.chat_encrypts(host));
+    if can_decrypt {
+        return Html::default();
+    }
+    html!("<p>{text}</p>", text = texts.turn_encryption_off)
+}
+
+fn app_section(config: &Config, visitor: &Visitor, invitation: &Invitation) -> Html {
     let texts = visitor.texts;
+    let encryption = encryption_note(config, texts, &invitation.host);
     let adds_contact = invitation.kind == Kind::Contact;
     let existing =
         adds_contact.then(|| html!("<p><small>{text}</small></p>", text = texts.have_account));
     if !visitor.platform.opens_invitations() {
         let body = html!(
-            "<p>{text}</p>{apps}",
+            "<p>{text}</p>{apps}{encryption}",
             text = texts.desktop_apps,
-            apps = apps::list(texts, visitor.platform, false)
+            apps = apps::list(texts, visitor.platform, false),
+            encryption = encryption,
         );
         return section(&texts.use_app, body);
     }
     let body = html!(
-        "<p>{install}</p>{apps}<p>{back}</p><a class='button' href='{uri}'>{open}</a>{existing}",
+        "<p>{install}</p>{apps}<p>{back}</p><a class='button' href='{uri}'>{open}</a>{existing}{encryption}",
         install = texts.install_app,
         apps = apps::list(texts, visitor.platform, true),
         back = texts.return_here,
         uri = invitation.uri,
         open = texts.open_app,
         existing = existing.unwrap_or_default(),
+        encryption = encryption,
     );
     section(&texts.use_app, body)
 }
@@ -368,7 +383,13 @@ fn form(
 }
 
 /// The page after the account was created, or its password was reset.
-fn finished(visitor: &Visitor, is_new: bool, account: &BareJid, button: Html) -> Response {
+fn finished(
+    config: &Config,
+    visitor: &Visitor,
+    is_new: bool,
+    account: &BareJid,
+    button: Html,
+) -> Response {
     let texts = visitor.texts;
     let (title, note) = if is_new {
         (&texts.welcome, &texts.log_in_with_app)
@@ -380,13 +401,14 @@ fn finished(visitor: &Visitor, is_new: bool, account: &BareJid, button: Html) ->
     // The link is relative, because a proxy may serve the pages below another path.
     let body = html!(
         "<section><p>{label}</p><p class='copy'>{account}</p><p>{again}</p>{button}</section>\
-         <section><p>{note}</p>{apps}</section><footer><a href='../account'>{manage}</a></footer>",
+         <section><p>{note}</p>{apps}{encryption}</section><footer><a href='../account'>{manage}</a></footer>",
         label = texts.your_address,
         account = account.as_str(),
         again = texts.remember_user_name.with("name", user_name),
         button = button,
         note = note,
         apps = apps::list(texts, visitor.platform, false),
+        encryption = encryption_note(config, texts, account.domain()),
         manage = texts.manage_account,
     );
     page(texts, title, None, body)

@@ -78,6 +78,7 @@ texts! {
     open_app,
     desktop_apps,
     have_account,
+    turn_encryption_off,
     more_apps,
     sign_up_here,
     sign_up_hint,
