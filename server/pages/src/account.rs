@@ -32,7 +32,8 @@ use crate::request::{Form, Visitor};
 use crate::sign_in::SignInCookie;
 use crate::ticket::Ticket;
 use crate::{
-    Pages, chat, device_passwords, devices, download, invite, layout, sign_in, user_search,
+    Pages, chat, device_passwords, devices, download, invite, layout, omemo_devices, sign_in,
+    user_search,
 };
 
 /// The name of the device passwords that sign-ins to the web client create.
@@ -134,6 +135,9 @@ pub async fn submit(
             Err(problem) => Err(problem),
         },
         "revoke" => session.revoke(form.get("client")).await,
+        "delete_key" => {
+            omemo_devices::delete(&pages, texts, &session.account, form.get("device")).await
+        }
         "add_password" => session.add_password(form.get("name")).await,
         "password" => match session.change_password(&form).await {
             Ok(()) => return password_changed(texts, &session.account),
@@ -436,7 +440,7 @@ impl<'a> Session<'a> {
         Ok(text)
     }
 
-    /// The sections that list the account's device passwords and clients.
+    /// The sections that list the account's clients, OMEMO devices and device passwords.
     async fn devices(&self) -> Result<Html, Problem> {
         let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
         let listed = clients.list(&self.account).await;
@@ -450,6 +454,12 @@ impl<'a> Session<'a> {
         };
         let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
         let mut sections = vec![devices::list(texts, &others, hint, form)];
+
+        let keys = self.pages.parts.pep.omemo_devices(&self.account).await;
+        let keys = keys.map_err(|error| Problem::unavailable(texts, &error))?;
+        let form = |fields: Html| self.form("delete_key", fields, &texts.delete_key);
+        sections.push(omemo_devices::list(texts, &keys, &others, form));
+
         if self.may_add_password() || !passwords.is_empty() {
             // With `offer_scram = "auto"`, an account from a source is offered SCRAM once it has a device password. Most apps
             // then try only SCRAM, which the source cannot check, so they need device passwords too. The form warns about this

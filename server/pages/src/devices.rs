@@ -23,7 +23,8 @@ pub fn list(texts: &Texts, clients: &[Client], hint: &Text, form: impl Fn(Html) 
     section(&texts.devices, body)
 }
 
-fn fields(texts: &Texts, client: &Client) -> Html {
+/// The software and the device, as far as they are known.
+pub fn name(client: &Client) -> String {
     // Without SASL2, the resource is the only hint at the software.
     let hint = match client.resource.as_deref() {
         Some(resource) if resource.starts_with("converse.js-") => Some("Web chat"),
@@ -34,12 +35,16 @@ fn fields(texts: &Texts, client: &Client) -> Html {
         .into_iter()
         .chain(client.device.as_deref())
         .collect();
+    names.join(", ")
+}
+
+fn fields(texts: &Texts, client: &Client) -> Html {
     // The time tells more than `connected`, which includes a session that has waited for days to be resumed.
     let last_used = layout::time(Timestamp(client.last_seen));
     html!(
         "<input type='hidden' name='client' value='{id}'><p><b>{name}</b><br><small>{last_used}</small></p>",
         id = client.id,
-        name = names.join(", "),
+        name = name(client),
         last_used = texts.last_used.with("time", last_used),
     )
 }

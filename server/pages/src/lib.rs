@@ -13,6 +13,7 @@ mod html;
 mod invite;
 mod language;
 mod layout;
+mod omemo_devices;
 mod request;
 mod sign_in;
 mod ticket;
@@ -27,6 +28,7 @@ use eider_config::Config;
 use eider_core::account::changes::AccountChanges;
 use eider_core::account::invitations::Invitations;
 use eider_net::stream::StreamParts;
+use eider_xep::pep::Pep;
 
 use self::download::Downloads;
 use self::ticket::Tickets;
@@ -37,6 +39,8 @@ pub struct PageParts {
     /// Changes passwords and revokes clients.
     pub changes: AccountChanges,
     pub invitations: Arc<Invitations>,
+    /// Lists and deletes OMEMO devices.
+    pub pep: Arc<Pep>,
 }
 
 struct Pages {

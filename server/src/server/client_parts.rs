@@ -35,6 +35,7 @@ impl Setup {
             streams: streams.clone(),
             changes: extensions.changes.clone(),
             invitations: extensions.invitations.clone(),
+            pep: extensions.pep.clone(),
         }));
         let pages = chat.merge(web::routes(self.reloader.watch(), bosh));
         let Some(files) = files else {

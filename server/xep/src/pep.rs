@@ -7,6 +7,7 @@
 pub mod audience;
 mod last_items;
 mod notices;
+pub mod omemo;
 mod profile;
 
 use std::sync::Arc;
@@ -133,6 +134,8 @@ pub struct PepParts {
 /// The pubsub (PEP) service of all local accounts.
 pub struct Pep {
     parts: PepParts,
+    /// Held while the server edits an OMEMO device list, so that one removal does not undo another.
+    device_list_edit: tokio::sync::Mutex<()>,
 }
 
 /// Generates an unguessable id from 128 random bits.
@@ -150,7 +153,10 @@ fn now() -> Timestamp {
 
 impl Pep {
     pub fn new(parts: PepParts) -> Pep {
-        Pep { parts }
+        Pep {
+            parts,
+            device_list_edit: tokio::sync::Mutex::new(()),
+        }
     }
 
     /// The pubsub engine, which the hosts' pubsub services use too.
@@ -468,5 +474,14 @@ impl PresenceWatcher for Watcher {
         sees_presence: bool,
     ) -> BoxFuture<'a, ()> {
         Box::pin(self.0.contact_changed(account, contact, sees_presence))
+    }
+
+    fn client_revoked<'a>(&'a self, account: &'a BareJid, client: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let is_removed = move |device: u32| omemo::belongs_to_client(device, client);
+            if let Err(error) = self.0.remove_omemo_devices(account, is_removed).await {
+                tracing::warn!(%account, client, %error, "cannot remove a revoked client's OMEMO keys; the user can delete them on the account page");
+            }
+        })
     }
 }

@@ -141,7 +141,7 @@ impl Clients {
         Ok(clients)
     }
 
-    /// Revokes a client: deletes its record or device password, closes its session, and removes its push registrations.
+    /// Revokes a client: deletes its record or device password, closes its session, and removes its keys and push registrations.
     async fn end(
         &self,
         account: &BareJid,
@@ -165,6 +165,7 @@ impl Clients {
                 .any(|resource| is_session_of(handle, resource))
         });
         changes::end(&handles, Kick::ClientRevoked).await;
+        self.0.presence.client_revoked(account, &client.id).await;
         // This comes last, so that the session cannot register again. After a failure the device is still listed.
         for (registered, _) in self.0.push().resources(account).await? {
             if resources

@@ -32,6 +32,11 @@ pub trait PresenceWatcher: Send + Sync {
     fn subscribed(&self, _account: &BareJid, _contact: &BareJid) {}
     /// An account's roster has changed; `query` is from the push. Called under the roster's lock, so it must not wait.
     fn roster_changed(&self, _account: &BareJid, _query: &Element) {}
+    /// Called on the account's home when the sessions of a revoked client have ended. `client` is the id of its record. May wait
+    /// for storage, but not for clients.
+    fn client_revoked<'a>(&'a self, _account: &'a BareJid, _client: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Adds the avatar hash to a client's presence before others see it (XEP-0398 §4).
@@ -171,5 +176,12 @@ impl super::Presence {
     /// The group chat service, if it is running.
     pub(crate) fn room_service(&self) -> Option<&Arc<dyn RoomPresence>> {
         self.rooms.get()
+    }
+
+    /// Lets the extensions remove what a revoked client has published.
+    pub(crate) async fn client_revoked(&self, account: &BareJid, client: &str) {
+        for watcher in self.watchers() {
+            watcher.client_revoked(account, client).await;
+        }
     }
 }

@@ -99,6 +99,7 @@ impl Clients {
             // id. Removing the client deletes its tokens, and returns its resource.
             if record.keys_fingerprint == id {
                 resources.extend(storage.client_remove(login.id, &record.id).await?);
+                self.0.presence.client_revoked(account, &record.id).await;
             }
         }
         for resource in resources {
