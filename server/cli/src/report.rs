@@ -185,13 +185,16 @@ fn show(global: &Global, details: &ReportDetails) {
     }
     let mut rows = Vec::new();
     for one in &details.messages {
-        let body = one.body.as_deref().unwrap_or("(no text)");
+        let body = match &one.reporter_text {
+            Some(text) => format!("(encrypted; unverified text from the reporter) {text}"),
+            None => one.body.as_deref().unwrap_or("(no text)").to_owned(),
+        };
         let writer = one.in_room.as_ref().map(|origin| origin.writer.clone());
         rows.push(vec![
             one.at.clone().unwrap_or_default(),
             printable(&one.from),
             writer.unwrap_or_default(),
-            printable(body),
+            printable(&body),
         ]);
     }
     output::line("");

@@ -255,7 +255,13 @@ impl Blocking {
             };
 
             let ids = self.rooms.stanza_ids();
-            let copies = Box::pin(reported_messages::copies(&*self.storage, ids, &report)).await;
+            let copies = Box::pin(reported_messages::copies(
+                &*self.storage,
+                ids,
+                &report,
+                &submitted.decrypted,
+            ))
+            .await;
             let copies = match copies {
                 Ok(copies) => copies,
                 Err(error) if error.is_transient() => return Err(incomplete(&error)),

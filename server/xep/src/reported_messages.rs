@@ -1,14 +1,18 @@
 //! XEP-0377: finds the messages that a report discloses, and copies them, so that their writer cannot empty the report.
 //!
 //! A report discloses only messages from the reported address, in the reporter's own archive or in that of a room.
+//!
+//! The reporter can supply the text of an encrypted message. It is stored inside that message's copy, as `<decrypted/>`, so that
+//! everything that deletes the copy also deletes the text.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::messages::versions::{self, Version};
 use eider_storage::{AccountId, ArchivedRow, Error, MessageKind, Report, ReportedVersion, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
+use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
 
 /// No further message of a report is read after this many bytes.
@@ -25,6 +29,8 @@ pub struct Disclosed {
     pub version: ReportedVersion,
     /// Whether the archive has lost its content.
     pub is_retracted: bool,
+    /// The text of an encrypted message according to the reporter. The server cannot verify it.
+    pub reporter_text: Option<String>,
 }
 
 /// A message that a report names, and may disclose.
@@ -75,7 +81,9 @@ impl Named {
 
     fn disclose(&self, ids: &StanzaIds, version: &Version) -> Disclosed {
         // XEP-0377 §5: the recipient is left out.
-        let message = version.stanza.rewrite().no_to().build();
+        let mut message = version.stanza.rewrite().no_to().build().element();
+        // The writer must not be able to supply the reporter's text.
+        take_reporter_text(&mut message);
         Disclosed {
             version: ReportedVersion {
                 stanza_id: ids.encode(self.owner, version.position.0),
@@ -83,9 +91,10 @@ impl Named {
                 writer: self.writer.clone(),
                 at: version.at,
                 is_in_room: self.is_in_room,
-                xml: message.element().to_xml(),
+                xml: message.to_xml(),
             },
             is_retracted: version.is_retracted(),
+            reporter_text: None,
         }
     }
 }
@@ -169,6 +178,41 @@ fn shortened(xml: &str) -> Option<String> {
     Some(short.to_xml())
 }
 
+fn is_encrypted(xml: &str) -> bool {
+    Element::parse_stored(xml)
+        .is_ok_and(|message| hints::is_encrypted(&Stanza::from_element(&message)))
+}
+
+fn with_reporter_text(xml: &str, text: &str) -> Option<String> {
+    let decrypted = Element::new("decrypted", ns::EIDER_REPORT).with_text(text);
+    Some(
+        Element::parse_stored(xml)
+            .ok()?
+            .with_child(decrypted)
+            .to_xml(),
+    )
+}
+
+fn take_reporter_text(message: &mut Element) -> Option<String> {
+    let text = message.child_text("decrypted", ns::EIDER_REPORT);
+    message.retain_children(|child| child.ns() != ns::EIDER_REPORT);
+    text
+}
+
+/// A stored copy, with the reporter's text separated from the message.
+fn from_copy(mut version: ReportedVersion) -> Disclosed {
+    let mut reporter_text = None;
+    if let Ok(mut message) = Element::parse_stored(version.xml.as_str()) {
+        reporter_text = take_reporter_text(&mut message);
+        version.xml = message.to_xml();
+    }
+    Disclosed {
+        version,
+        is_retracted: true,
+        reporter_text,
+    }
+}
+
 /// Whether an erasure of the writer would find a copy. A private message through a room has only a nickname.
 async fn is_writer_known(storage: &dyn Storage, version: &ReportedVersion) -> Result<bool, Error> {
     let is_marked_private = Element::parse_stored(version.xml.as_str())
@@ -184,11 +228,12 @@ async fn is_writer_known(storage: &dyn Storage, version: &ReportedVersion) -> Re
     Ok(storage.account_id(host, name).await?.is_some())
 }
 
-/// The copies to store with a new report.
+/// The copies to store with a new report. `decrypted` has the reporter's texts, by stanza-id.
 pub(crate) async fn copies(
     storage: &dyn Storage,
     ids: &StanzaIds,
     report: &Report,
+    decrypted: &BTreeMap<String, String>,
 ) -> Result<Vec<ReportedVersion>, Error> {
     let mut kept = Vec::new();
     let mut bytes_left = COPIES_BYTES_MAX;
@@ -198,10 +243,17 @@ pub(crate) async fn copies(
             continue;
         }
 
+        let was_encrypted = is_encrypted(&version.xml);
         if version.xml.len() > COPY_BYTES_MAX
             && let Some(short) = shortened(&version.xml)
         {
             version.xml = short;
+        }
+        if was_encrypted
+            && let Some(text) = decrypted.get(&version.stanza_id)
+            && let Some(extended) = with_reporter_text(&version.xml, text)
+        {
+            version.xml = extended;
         }
         if !found.is_retracted && version.xml.len() <= bytes_left {
             bytes_left -= version.xml.len();
@@ -225,16 +277,14 @@ pub async fn read(
     // Eider 0.3 closes a report without deleting its copies.
     if report.closed_at.is_none() {
         for version in storage.report_copies(&report.id).await? {
+            let copy = from_copy(version);
             match all
                 .iter()
-                .position(|one| one.version.stanza_id == version.stanza_id)
+                .position(|one| one.version.stanza_id == copy.version.stanza_id)
             {
-                Some(index) if all[index].is_retracted => all[index].version = version,
-                Some(_) => {}
-                None => all.push(Disclosed {
-                    version,
-                    is_retracted: true,
-                }),
+                Some(index) if all[index].is_retracted => all[index] = copy,
+                Some(index) => all[index].reporter_text = copy.reporter_text,
+                None => all.push(copy),
             }
         }
     }

@@ -370,6 +370,8 @@ namespaces! {
     EIDER_NAMES = "urn:eider:names:0";
     /// Eider's own: a user deletes the file of a retracted message
     EIDER_UPLOAD = "urn:eider:upload:0";
+    /// Eider's own: the text of an encrypted message in an abuse report
+    EIDER_REPORT = "urn:eider:report:0";
     /// Eider's own: a room's message that somebody has joined or left
     EIDER_MEMBERSHIP = "urn:eider:membership:0";
     /// The user's state in a conversation

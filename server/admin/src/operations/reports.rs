@@ -225,6 +225,8 @@ pub struct ReportedMessage {
     pub from: String,
     /// Its text. An end-to-end encrypted message has none, or only a notice.
     pub body: Option<String>,
+    /// The text of an encrypted message according to the reporter. The server cannot verify it.
+    pub reporter_text: Option<String>,
     /// The whole stanza.
     pub xml: String,
     /// Who wrote it, if it is in a room of a host that the caller administers.
@@ -247,6 +249,7 @@ pub struct RoomMessageOrigin {
 /// A reported message. Only `forwarded` may be sent to another server.
 struct Evidence {
     forwarded: Element,
+    reporter_text: Option<String>,
     in_room: Option<RoomMessageOrigin>,
 }
 
@@ -260,6 +263,7 @@ impl ReportedMessage {
             at: at.map(date),
             from: message.attr("from").unwrap_or_default().to_owned(),
             body: message.child_text("body", ns::CLIENT),
+            reporter_text: evidence.reporter_text.clone(),
             xml: message.to_xml(),
             in_room: evidence.in_room.clone(),
         })
@@ -287,6 +291,7 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
         let all = Element::parse_stored(format!("<x>{}</x>", report.evidence));
         let evidence = |forwarded: Element| Evidence {
             forwarded,
+            reporter_text: None,
             in_room: None,
         };
         return Ok(all.map_or_else(
@@ -306,7 +311,11 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
         let forwarded = Element::new("forwarded", ns::FORWARD)
             .with_child(Element::new("delay", ns::DELAY).with_attr("stamp", stamp))
             .with_child(message);
-        found.push(Evidence { forwarded, in_room });
+        found.push(Evidence {
+            forwarded,
+            reporter_text: disclosed.reporter_text,
+            in_room,
+        });
     }
     Ok(found)
 }

@@ -141,10 +141,16 @@ async fn messages(visit: &Visit, found: &ReportDetails) -> Table {
             }
         });
         let is_retracted = origin.is_some_and(|origin| origin.retracted);
-        let body = match &one.body {
-            Some(body) if is_retracted => text(body).note("Retracted"),
-            None if is_retracted => cell::badge(Tone::Neutral, "Retracted"),
-            body => cell::optional(body.clone()),
+        let body = match (&one.reporter_text, &one.body) {
+            (Some(supplied), _) if is_retracted => {
+                text(supplied).note("Retracted. Unverified text from the reporter")
+            }
+            (Some(supplied), _) => {
+                text(supplied).note("Encrypted. Unverified text from the reporter")
+            }
+            (None, Some(body)) if is_retracted => text(body).note("Retracted"),
+            (None, None) if is_retracted => cell::badge(Tone::Neutral, "Retracted"),
+            (None, body) => cell::optional(body.clone()),
         };
         let sent = cell::time(one.at.as_deref().unwrap_or_default());
         let written_by = look_up(visit, writer).await;

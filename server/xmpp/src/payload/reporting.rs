@@ -1,10 +1,12 @@
 //! XEP-0377: Blocking Command Reports
 
+use std::collections::BTreeMap;
+
 use crate::element::Element;
 use crate::jid::Jid;
 use crate::ns;
 
-/// The maximum bytes kept of the reporter's comment, and of a stanza-id.
+/// The maximum bytes kept of each text from the reporter, and of a stanza-id.
 const TEXT_BYTES: usize = 4_096;
 const ID_BYTES: usize = 256;
 /// The maximum number of messages that one report refers to.
@@ -21,6 +23,8 @@ pub struct Report {
     pub text: String,
     /// The stanza-ids of the reported messages.
     pub messages: Vec<String>,
+    /// The texts of encrypted messages according to the reporter, by stanza-id.
+    pub decrypted: BTreeMap<String, String>,
     /// §5: whether it may be forwarded to the reported account's server.
     pub to_origin: bool,
     /// §5: whether it may be forwarded to third parties.
@@ -31,6 +35,20 @@ pub struct Report {
 fn truncate(text: &str, max_bytes: usize) -> String {
     let text = text.trim();
     text[..text.floor_char_boundary(max_bytes)].to_owned()
+}
+
+fn decrypted(report: &Element) -> BTreeMap<String, String> {
+    let all = report
+        .children()
+        .filter(|child| child.is("decrypted", ns::EIDER_REPORT));
+    all.take(MESSAGES_MAX)
+        .filter_map(|one| {
+            Some((
+                one.attr("id")?.to_owned(),
+                truncate(&one.text(), TEXT_BYTES),
+            ))
+        })
+        .collect()
 }
 
 /// Parses `<report/>`. Returns `None` if it has no reason.
@@ -49,6 +67,7 @@ fn parse(report: &Element, jid: &str) -> Option<Report> {
             TEXT_BYTES,
         ),
         messages: ids.take(MESSAGES_MAX).map(str::to_owned).collect(),
+        decrypted: decrypted(report),
         to_origin: report.has("report-origin", ns::REPORTING),
         to_third_party: report.has("third-party", ns::REPORTING),
     })
