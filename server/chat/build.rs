@@ -11,8 +11,10 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use flate2::Compression;
 use flate2::write::GzEncoder;
-use flate2::{Compression, Crc};
+
+use crate::link::version;
 
 const WEB: &str = "../../web";
 /// The endings of the files in `web/chat` that are served as they are.
@@ -32,8 +34,12 @@ fn main() -> io::Result<()> {
     files.extend(read_all(&web.join("converse"), "")?);
     files.retain(|name, _| !name.ends_with(".md"));
     files.insert("classic.html".to_owned(), files["index.html"].clone());
-    let licences = "client/vendor/LICENSES";
-    files.insert(licences.to_owned(), fs::read(web.join(licences))?);
+    let vendored = read_all(&web.join("client/vendor"), "client/vendor/")?;
+    files.extend(
+        vendored
+            .into_iter()
+            .filter(|(name, _)| name.ends_with("LICENSES")),
+    );
 
     files.extend(link_page().map_err(io::Error::other)?);
     write_table(&files)
@@ -61,23 +67,20 @@ fn read_source(path: &str) -> Result<String, String> {
 
 fn link_page() -> Result<Files, String> {
     let mut html = read_source("chat/index.html")?;
-    let script = link::script("chat/main.js", &read_source)?;
+    let scripts = link::scripts("chat/main.js", &read_source)?;
     let styles = link::styles("chat/main.css", &read_source)?;
 
     let mut files = Files::new();
-    for (name, content) in [("main.js", script), ("main.css", styles)] {
+    if let Some((name, content)) = scripts.on_demand {
+        files.insert(name, content.into_bytes());
+    }
+    for (name, content) in [("main.js", scripts.main), ("main.css", styles)] {
         let versioned = format!("\"{name}?v={}\"", version(content.as_bytes()));
         html = html.replace(&format!("\"{name}\""), &versioned);
         files.insert(name.to_owned(), content.into_bytes());
     }
     files.insert("index.html".to_owned(), html.into_bytes());
     Ok(files)
-}
-
-fn version(content: &[u8]) -> String {
-    let mut checksum = Crc::new();
-    checksum.update(content);
-    format!("{:08x}{:08x}", checksum.sum(), content.len())
 }
 
 fn write_table(files: &Files) -> io::Result<()> {

@@ -49,6 +49,26 @@ async fn only_the_current_version_of_the_script_is_immutable() -> Result<()> {
 }
 
 #[tokio::test]
+async fn encryption_is_a_second_script_that_may_use_webassembly() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    ensure!(get(&server, "").await?.contains("'wasm-unsafe-eval'"));
+
+    let main = get(&server, "main.js").await?;
+    ensure!(
+        !main.contains("// client/omemo/"),
+        "the first script has OMEMO"
+    );
+    let (_, rest) = main
+        .split_once("import('./")
+        .context("nothing is loaded on demand")?;
+    let (name, _) = rest.split_once('\'').context("no file name")?;
+    let second = get(&server, name).await?;
+    ensure!(second.contains("max-age=31536000, immutable"), "{name}");
+    ensure!(second.contains("// client/omemo/") && !second.contains("// client/src/errors.js"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn converse_is_served_if_the_configuration_needs_it() -> Result<()> {
     for config in [
         "web.classic_chat = true",

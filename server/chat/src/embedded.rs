@@ -22,9 +22,10 @@ pub const PAGE: &str = "index.html";
 pub const CLASSIC_PAGE: &str = "classic.html";
 
 /// The Content Security Policy. Code must come from this origin, but shared files and the bucket for uploads may be anywhere.
-const POLICY: &str = "default-src 'self'; img-src * data: blob:; media-src * blob:; connect-src * blob:; object-src 'none'; \
-    frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
-/// Converse needs inline styles, and OMEMO needs WebAssembly.
+/// OMEMO needs WebAssembly, and shows decrypted files from `blob:` URLs.
+const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; img-src * data: blob:; media-src * blob:; \
+    connect-src * blob:; object-src 'none'; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
+/// Converse also needs inline styles.
 const CLASSIC_POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
 
@@ -43,7 +44,7 @@ pub fn serve(name: &str, request: &Request) -> Response {
         .uri()
         .query()
         .and_then(|query| query.strip_prefix("v="));
-    let caching = if wanted == Some(file.version) {
+    let caching = if wanted == Some(file.version) || name.contains(file.version) {
         "max-age=31536000, immutable"
     } else {
         "no-cache"

@@ -1,25 +1,51 @@
-//! Joins the modules of `web/chat` into one script, and its style sheets into one, for `build.rs`.
+//! Joins the modules of `web/chat` into a script and one that it loads on demand, and the style sheets into one, for `build.rs`.
 //!
 //! Over HTTP/1.1, every six separate files would cost a round trip. A real bundler would need Node.js in every build, so this one
 //! works on lines, and accepts only the forms of `import` and `export` that `docs/internals/web-client.md` lists.
+
+use flate2::Crc;
 
 use crate::scan::{self, Language, Line, is_word_character};
 
 /// Reads a source file by its path.
 pub type Read<'a> = &'a dyn Fn(&str) -> Result<String, String>;
 
-/// The script for `entry`. Each module that it imports becomes a function that returns its exports.
-pub fn script(entry: &str, read: Read) -> Result<String, String> {
+pub struct Scripts {
+    pub main: String,
+    /// The file name and the content of the script that `main` loads with `import()`.
+    pub on_demand: Option<(String, String)>,
+}
+
+/// The scripts for `entry`. Each module that it imports becomes a function that returns its exports.
+pub fn scripts(entry: &str, read: Read) -> Result<Scripts, String> {
     let mut linker = Linker {
         read,
         started: vec![entry.to_owned()],
         finished: Vec::new(),
         output: String::new(),
+        on_demand: OnDemand::NotImported,
     };
     let Module { imports, code, .. } = linker.translate(entry)?;
 
     // The block hides the entry's names from the other modules, and allows top-level `await`.
-    Ok(format!("{}{{\n{imports}{code}}}\n", linker.output))
+    let main = format!(
+        "{}{{\n{imports}{code}}}\n",
+        std::mem::take(&mut linker.output)
+    );
+    match std::mem::replace(&mut linker.on_demand, OnDemand::BeingLinked) {
+        OnDemand::Imported(path) => linker.add_on_demand(&main, &path),
+        OnDemand::NotImported | OnDemand::BeingLinked => Ok(Scripts {
+            main,
+            on_demand: None,
+        }),
+    }
+}
+
+/// A checksum of a file's content.
+pub fn version(content: &[u8]) -> String {
+    let mut checksum = Crc::new();
+    checksum.update(content);
+    format!("{:08x}{:08x}", checksum.sum(), content.len())
 }
 
 /// The style sheet at `path`, with each `@import` replaced by its file.
@@ -38,12 +64,23 @@ pub fn styles(path: &str, read: Read) -> Result<String, String> {
 }
 
 const UNSUPPORTED: &str = "docs/internals/web-client.md lists the supported forms";
+const ONE_ON_DEMAND: &str = "only one module can be loaded on demand, and only by the first script";
+/// The function that replaces an `import()`.
+const LOAD: &str = "$load";
 
 struct Linker<'a> {
     read: Read<'a>,
     started: Vec<String>,
     finished: Vec<Linked>,
     output: String,
+    on_demand: OnDemand,
+}
+
+/// What is known of the module that is loaded with `import()`.
+enum OnDemand {
+    NotImported,
+    Imported(String),
+    BeingLinked,
 }
 
 #[derive(Clone)]
@@ -96,12 +133,34 @@ impl Linker<'_> {
         Ok(linked)
     }
 
+    /// Links the module at `path` as a second script, which exports a function. Its arguments are the modules of the first, so
+    /// that both share their state and classes. The checksum is in the file's name, because another version would not fit.
+    fn add_on_demand(&mut self, main: &str, path: &str) -> Result<Scripts, String> {
+        let shared = self.finished.iter().map(|linked| linked.variable.as_str());
+        let shared = Vec::from_iter(shared).join(", ");
+        let Linked { variable, .. } = self.include(path.to_owned())?;
+        let script = format!(
+            "let $exports;\nexport default ({shared}) => ($exports ??= (() => {{\n{}return {variable};\n}})());\n",
+            self.output
+        );
+
+        let directory = path.rsplit('/').nth(1).unwrap_or("script");
+        let name = format!("{directory}-{}.js", version(script.as_bytes()));
+        Ok(Scripts {
+            main: format!(
+                "const {LOAD} = () => import('./{name}').then((script) => script.default({shared}));\n{main}"
+            ),
+            on_demand: Some((name, script)),
+        })
+    }
+
     fn translate(&mut self, path: &str) -> Result<Module, String> {
         let source = (self.read)(path)?;
         let is_entry = self.started[0] == path;
         let mut module = Module::default();
 
-        for statement in statements(lines(path, &source, Language::Script)?) {
+        for mut statement in statements(lines(path, &source, Language::Script)?) {
+            self.translate_dynamic_imports(path, &mut statement)?;
             let words = words(&statement);
             let is_exported = words.first() == Some(&"export");
             let name = declared_name(path, &words[usize::from(is_exported)..]);
@@ -127,6 +186,37 @@ impl Linker<'_> {
             ));
         }
         Ok(module)
+    }
+
+    /// Replaces each `import('PATH')`. Other forms keep their `import` token, and are refused later.
+    fn translate_dynamic_imports(
+        &mut self,
+        path: &str,
+        statement: &mut Line,
+    ) -> Result<(), String> {
+        let words = words(statement);
+        for (at, call) in words.windows(4).enumerate() {
+            let ["import", "(", file, ")"] = call else {
+                continue;
+            };
+            let written = call.concat();
+            if words[..at].ends_with(&["."])
+                || !file.starts_with(['\'', '"'])
+                || !statement.text.contains(&written)
+            {
+                continue;
+            }
+
+            let target = resolve(path, file)?;
+            match &self.on_demand {
+                OnDemand::NotImported => self.on_demand = OnDemand::Imported(target),
+                OnDemand::Imported(known) if *known == target => {}
+                _ => return Err(refusal(path, statement, ONE_ON_DEMAND)),
+            }
+            statement.text = statement.text.replacen(&written, &format!("{LOAD}()"), 1);
+            statement.tokens[at].text = LOAD;
+        }
+        Ok(())
     }
 
     /// Translates an `import`, or an `export` with a list of names.
@@ -306,6 +396,8 @@ mod tests {
                 "/*! MIT */\n/**\n * Why.\n */\nexport function a(x) {\n  // Why.\n  /** @type {X} */ (x).y();\n}"
             }
             "page/vendor/a.js" => "var a = 1;\nexport {\n  a\n};",
+            "page/later.js" => "import { a } from '../a.js';\nawait import('../extra/index.js');",
+            "extra/index.js" => "import { a } from '../a.js';\nexport const b = a;",
             "main.css" => "@import './a.css';\nb {}",
             "a.css" => "/* Why. */\na { font: 1em/2 url(//a) }",
             "print.css" => "@import './a.css' print;",
@@ -316,11 +408,12 @@ mod tests {
 
     /// Links `source` as a module that the entry imports.
     fn link(source: &str) -> Result<String, String> {
-        script("entry.js", &|path| match path {
+        let linked = scripts("entry.js", &|path| match path {
             "entry.js" => Ok("import './it.js';".to_owned()),
             "it.js" => Ok(source.to_owned()),
             _ => read(path),
-        })
+        });
+        linked.map(|linked| linked.main)
     }
 
     #[test]
@@ -328,9 +421,28 @@ mod tests {
         let expected = "// a.js\nconst $module0 = (() => {\n/*! MIT */\nfunction a(x) {\n(x).y();\n}\nreturn { a };\n})();\n\
             // index.js\nconst $module1 = (() => {\nreturn { b: $module0.a };\n})();\n\
             {\nconst { b: c } = $module1;\nconst all = $module0;\nawait c(all);\n}\n";
-        assert_eq!(script("page/main.js", &read).unwrap(), expected);
+        assert_eq!(scripts("page/main.js", &read).unwrap().main, expected);
         let expected = "a { font: 1em/2 url(//a) }\nb {}\n";
         assert_eq!(styles("main.css", &read).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_script_that_is_loaded_on_demand_shares_the_first_ones_modules() {
+        let Scripts { main, on_demand } = scripts("page/later.js", &read).unwrap();
+        let (name, script) = on_demand.unwrap();
+        let expected = "let $exports;\nexport default ($module0) => ($exports ??= (() => {\n// extra/index.js\n\
+            const $module1 = (() => {\nconst { a } = $module0;\nconst b = a;\nreturn { b };\n})();\nreturn $module1;\n})());\n";
+        assert_eq!(script, expected);
+        assert_eq!(name, format!("extra-{}.js", version(expected.as_bytes())));
+
+        let load = format!(
+            "const $load = () => import('./{name}').then((script) => script.default($module0));\n// a.js\n"
+        );
+        assert!(main.starts_with(&load), "{main}");
+        assert!(
+            main.ends_with("{\nconst { a } = $module0;\nawait $load();\n}\n"),
+            "{main}"
+        );
     }
 
     #[test]
@@ -354,7 +466,9 @@ mod tests {
             ("export * from './a.js';", UNSUPPORTED),
             ("import a from './a.js';", UNSUPPORTED),
             ("import { a } from './a.js'; a();", UNSUPPORTED),
-            ("a(import('./a.js'));", UNSUPPORTED),
+            ("a(import(b));", UNSUPPORTED),
+            ("a(import(\n'./a.js'));", UNSUPPORTED),
+            ("a(import('./a.js'), import('./index.js'));", ONE_ON_DEMAND),
             ("a(`${import.meta.url}`);", UNSUPPORTED),
             ("a(1/2);", "line 1: put spaces"),
         ] {
