@@ -5,6 +5,7 @@ mod encoding;
 mod file;
 mod former;
 mod irregular;
+mod name_sets;
 mod person;
 mod table;
 #[cfg(test)]

@@ -8,9 +8,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::name_sets;
 use super::table::{Row, Table};
 use super::vocabulary::{
-    self, EMAIL, FAMILY_NAME_FIRST, FIRST_HEADINGS, GRADE_OR_OTHER, Heading, NAME_OR_PART, is_among,
+    self, EMAIL, FAMILY_NAME_FIRST, FIRST_HEADINGS, GRADE_OR_OTHER, Heading, NAME_OR_PART, SECTION,
+    is_among,
 };
 use crate::groups::GROUPS_MAX;
 use crate::protocol::Failure;
@@ -19,6 +21,8 @@ use crate::protocol::Failure;
 const COLUMNS_MAX: usize = GROUPS_MAX + 100;
 /// The rank of an assigned column, which wins over every heading.
 const ASSIGNED: usize = 0;
+/// A higher number under a heading such as "Grade" is a mark.
+const SCHOOL_YEAR_MAX: u8 = 13;
 
 /// The meaning of a column.
 #[derive(
@@ -102,6 +106,12 @@ pub(super) struct MappedColumn {
     rank: usize,
 }
 
+impl MappedColumn {
+    pub fn is_assigned(&self) -> bool {
+        self.rank == ASSIGNED
+    }
+}
+
 /// The meaning of a file's columns. A file can have very many, so only those that are used are listed.
 pub(super) struct Layout {
     // Sorted by index.
@@ -112,11 +122,14 @@ pub(super) struct Layout {
     pub own_emails: Option<usize>,
     // A column that may have the grade, but is not used.
     pub possible_grade: Option<usize>,
+    // Why it is unclear whose names the list has.
+    ambiguity: Option<String>,
 }
 
 impl Layout {
     pub fn new(table: &Table, assignments: &Assignments, host: &str) -> Result<Self, Failure> {
         let mut candidates = candidates(&table.header, assignments)?;
+        let ambiguity = name_sets::resolve(table, &mut candidates);
         candidates.retain(|mapped| is_usable(mapped, table, host));
         candidates.sort_by_key(|mapped| mapped.rank);
         let mut used: Vec<MappedColumn> = Vec::new();
@@ -150,10 +163,12 @@ impl Layout {
         let mut layout = Self {
             own_emails,
             possible_grade: None,
+            ambiguity,
             used,
             is_family_name_first,
         };
         layout.resolve_name(table);
+        layout.resolve_section(table);
         layout.resolve_grade(table);
         Ok(layout)
     }
@@ -196,6 +211,35 @@ impl Layout {
         }
     }
 
+    /// Uses a heading such as "Section" only if it has single letters or digits, and the grade or the only class column has
+    /// school years. `Class,Section` then means the same as `Grade,Class`.
+    fn resolve_section(&mut self, table: &Table) {
+        let is_section = |one: &MappedColumn| {
+            !one.is_assigned() && is_among(table.header.cell(one.index), SECTION)
+        };
+        let section = self.used.iter().copied().find(is_section);
+        self.used.retain(|one| !is_section(one));
+        let Some(section) = section.filter(|one| mostly(table, one.index, is_one_character)) else {
+            return;
+        };
+
+        let is_class =
+            |one: &&mut MappedColumn| matches!(one.column, Column::Grade | Column::Group);
+        let mut classes = self.used.iter_mut().filter(is_class);
+        let (Some(year), None) = (classes.next(), classes.next()) else {
+            return;
+        };
+        // A class such as `5a` has its letter already.
+        let is_year =
+            |cell: &str| is_school_year(cell) && !cell.ends_with(|c: char| c.is_ascii_alphabetic());
+        let is_assigned_class = year.is_assigned() && year.column == Column::Group;
+        if !is_assigned_class && mostly(table, year.index, is_year) {
+            year.column = Column::Grade;
+            self.used.push(section);
+            self.used.sort_by_key(|one| one.index);
+        }
+    }
+
     /// Uses a heading such as "Grade" only if it has school years, and the classes are single letters or digits, which every year
     /// has.
     fn resolve_grade(&mut self, table: &Table) {
@@ -206,19 +250,11 @@ impl Layout {
             return;
         };
 
-        // Empty cells do not count, because they may have been merged with the one above.
-        let mostly = |index: usize, test: fn(&str) -> bool| {
-            let cells = table.rows.iter().map(|row| row.cell(index));
-            let filled = Vec::from_iter(cells.filter(|cell| !cell.is_empty()));
-            filled.iter().filter(|cell| test(cell)).count() * 2 > filled.len()
-        };
         let grade = self.used[at].index;
-        let has_years = mostly(grade, |cell| {
-            matches!(cell.matches(char::is_numeric).count(), 1 | 2)
-        });
+        let has_years = mostly(table, grade, is_school_year);
         let needs_year = self
             .find(Column::Group)
-            .is_some_and(|class| mostly(class, |cell| cell.chars().count() == 1));
+            .is_some_and(|class| mostly(table, class, is_one_character));
         if !has_years || !needs_year {
             self.used.remove(at);
             self.possible_grade = Some(grade);
@@ -230,6 +266,11 @@ impl Layout {
         let hint = "assign the columns, for example with --column 1=user --column 2=name --column 3=ignore";
         let refuse =
             |what: &str| Err(Failure::usage(format!("line {}: {what}", header.line)).hint(hint));
+        if let Some(what) = &self.ambiguity {
+            let hint = "assign the columns with their names, for example with --column 1=name, or with --column 1=first-name \
+                        --column 2=last-name";
+            return Err(Failure::usage(format!("line {}: {what}", header.line)).hint(hint));
+        }
         for (at, one) in self
             .used
             .iter()
@@ -261,6 +302,26 @@ impl Layout {
         }
         Ok(())
     }
+}
+
+/// Whether most cells of a column pass a test. Empty cells do not count, because they may have been merged with the one above.
+fn mostly(table: &Table, index: usize, test: fn(&str) -> bool) -> bool {
+    let cells = table.rows.iter().map(|row| row.cell(index));
+    let filled = Vec::from_iter(cells.filter(|cell| !cell.is_empty()));
+    filled.iter().filter(|cell| test(cell)).count() * 2 > filled.len()
+}
+
+fn is_one_character(cell: &str) -> bool {
+    cell.chars().count() == 1
+}
+
+/// Whether a cell reads like `5`, `1º` or `Year 12`, and not like the marks `85` or `1.3`.
+fn is_school_year(cell: &str) -> bool {
+    let digits = String::from_iter(cell.matches(char::is_numeric));
+    let is_mark = digits
+        .parse::<u8>()
+        .is_ok_and(|number| number > SCHOOL_YEAR_MAX);
+    matches!(digits.chars().count(), 1 | 2) && cell.contains(&digits) && !is_mark
 }
 
 /// The columns that are assigned or have a known heading.

@@ -19,7 +19,7 @@ const GUEST_MARK: &str = "#EXT#@";
 
 /// Removes totals, notes, guests and repeated headers, and records them as skipped.
 pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet) {
-    let Table { header, rows } = table;
+    let Table { header, rows, .. } = table;
     // The table ends with the last row that has several values.
     let last_full = rows.iter().rposition(|row| row.filled().count() > 1);
     // In a list of bare names, one row with a remark does not end the table.
@@ -133,7 +133,7 @@ fn grade_warning(table: &Table, layout: &Layout) -> Option<String> {
 
 /// Warns of content that is imported as it stands, but may have been meant differently.
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
-    let Table { header, rows } = table;
+    let Table { header, rows, .. } = table;
     let mut all = Vec::from_iter(grade_warning(table, layout));
     // If no heading is recognised, the file may have no header, and its first person would be lost.
     if header

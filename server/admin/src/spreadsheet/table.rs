@@ -7,11 +7,13 @@
 use std::cmp::Reverse;
 
 use super::columns::{Assignments, Column};
-use super::{DELIMITERS, ROWS_MAX, check_size, vocabulary};
+use super::{DELIMITERS, ROWS_MAX, check_size, name_sets, vocabulary};
 use crate::protocol::Failure;
 
 /// The header must be among this many rows that are not empty.
 const HEADER_WITHIN_ROWS: usize = 20;
+/// Only this many columns can have an upper heading.
+const UPPER_COLUMNS_MAX: usize = 200;
 
 pub(super) struct Row {
     /// The line of the file on which the row starts, counted from 1.
@@ -34,6 +36,8 @@ impl Row {
 
 pub(super) struct Table {
     pub header: Row,
+    /// The cells of the upper row if the header has two, for example `Pupil,,Parent,`. Otherwise it is empty.
+    pub upper: Vec<String>,
     /// The rows below the header that are not empty.
     pub rows: Vec<Row>,
 }
@@ -49,7 +53,10 @@ impl Table {
         let (delimiter, mut header) =
             find_header(&text, assignments).ok_or_else(|| Failure::usage("the file is empty"))?;
         let mut rows = rows(&text, delimiter, usize::MAX);
-        join_header_rows(&mut header, &mut rows);
+        let mut upper = join_header_rows(&mut header, &mut rows);
+        if !upper.is_empty() {
+            upper.resize(header.cells.len().min(UPPER_COLUMNS_MAX), String::new());
+        }
         // Drop the titles, the header, and any repetition of the header further down.
         rows.retain(|row| row.line > header.line && row.cells != header.cells);
         if rows.len() > ROWS_MAX {
@@ -59,7 +66,18 @@ impl Table {
             );
             return Err(Failure::usage(what));
         }
-        Ok(Self { header, rows })
+        Ok(Self {
+            header,
+            upper,
+            rows,
+        })
+    }
+
+    /// The heading above a column's own, or an empty text. A merged cell has its text only in its first column.
+    pub fn upper_heading(&self, index: usize) -> &str {
+        let cells = self.upper.get(..=index).unwrap_or_default();
+        let found = cells.iter().rfind(|cell| !cell.is_empty());
+        found.map_or("", String::as_str)
     }
 
     /// Whether at least half of the rows pass a test.
@@ -69,20 +87,26 @@ impl Table {
 }
 
 /// Completes a header that has two rows, such as `Name,,Class` above `First,Last,`. Either of them can be `header`. Its empty
-/// cells, which were merged, tell it from an ordinary header.
-fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
+/// cells, which were merged, tell it from an ordinary header. Returns the cells of the upper row, if there is one.
+fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) -> Vec<String> {
     let Some(at) = rows.iter().position(|row| row.line == header.line) else {
-        return;
+        return Vec::new();
     };
 
     // A title such as `Class,5a` must not become the heading of a column of row numbers.
     let is_numbered = rows
         .get(at + 1)
         .is_some_and(|row| matches!(row.cell(0), "1" | "1."));
-    if let Some(above) = rows[..at].last()
+    let above = rows[..at].last();
+    let is_title = is_numbered && header.cell(0).is_empty();
+    let upper_row = match above {
+        Some(above) if !is_title && is_upper_row(above, header) => above.cells.clone(),
+        _ => Vec::new(),
+    };
+    if let Some(above) = above
         && above.filled().count() > 1
         && !above.filled().any(|cell| cell.contains(char::is_numeric))
-        && !(is_numbered && header.cell(0).is_empty())
+        && !is_title
     {
         for (cell, upper) in header.cells.iter_mut().zip(&above.cells) {
             if cell.is_empty() && !upper.contains([':', '：']) && plain_heading(upper).is_some() {
@@ -92,7 +116,7 @@ fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
     }
 
     let Some(below) = rows.get(at + 1) else {
-        return;
+        return upper_row;
     };
     let as_heading = |cell: &String| {
         let spellings = [cell.clone(), format!("{cell} name")];
@@ -107,7 +131,7 @@ fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
         .zip(&lower)
         .any(|(cell, text)| cell.is_empty() && text.is_some());
     if !fills_gap || lower.iter().flatten().count() < 2 {
-        return;
+        return upper_row;
     }
 
     // Both rows can be repeated on each page.
@@ -118,6 +142,19 @@ fn join_header_rows(header: &mut Row, rows: &mut Vec<Row>) {
             *cell = text;
         }
     }
+    let [upper_row, _] = both;
+    upper_row
+}
+
+/// Whether the row above the header has headings rather than a title: it leaves the first column free, names the list's people,
+/// or has a cell that was merged with the one below.
+fn is_upper_row(above: &Row, header: &Row) -> bool {
+    let is_merged = |(upper, lower): (&String, &String)| {
+        !upper.is_empty() && (lower.is_empty() || lower == upper)
+    };
+    above.cell(0).is_empty()
+        || above.filled().any(|cell| name_sets::is_own(cell))
+        || above.cells.iter().zip(&header.cells).any(is_merged)
 }
 
 /// The meaning of a cell that is a known heading, and cannot be a value such as `Class 5` or `Active`.

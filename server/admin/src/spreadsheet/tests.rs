@@ -304,6 +304,12 @@ fn a_grade_is_used_if_the_class_needs_it() {
         ("Nombre;Curso;Grupo\nAl;1º;A", "al/Al/1ºA"),
         ("Name,Grade,Class\nAl,5,5a", "al/Al/5a"),
         ("Name,Year,Class\nAl,2015,A", "al/Al/A"),
+        ("Name,Grade,Class\nAl,85,A\nBo,92,A", "al/Al/A;bo/Bo/A"),
+        ("Name,Grade,Class\nAl,1.3,A", "al/Al/A"),
+        ("Name,Class,Section\nAl,5,A\nBo,5,B", "al/Al/5A;bo/Bo/5B"),
+        ("Name,Grade,Section\nAl,5,A\nBo,5,B", "al/Al/5A;bo/Bo/5B"),
+        ("Name,Class,Section\nAl,5a,A", "al/Al/5a"),
+        ("Name,Department,Section\nAl,Sales,North", "al/Al/Sales"),
     ] {
         assert_eq!(people(&sheet(text)), expected);
     }
@@ -332,6 +338,63 @@ fn mistake(text: &str) -> String {
 #[test]
 fn lists_side_by_side_are_refused() {
     assert!(mistake("姓名,班级,姓名,班级\n张伟,一班,王芳,二班").contains("side by side"));
+}
+
+#[test]
+fn two_sets_of_names_are_refused_until_one_is_chosen() {
+    let whole = [("1", Column::Name)];
+    let parts = [("1", Column::FirstName), ("2", Column::LastName)];
+    let below = "\nAl Ek,5a,Eva,Berg";
+    for (header, row, chosen) in [
+        (
+            "Name,,Class,Emergency contact,\nFirst,Last,,Name,Phone",
+            "\nAl,Ek,5a,Eva Berg,0123",
+            &parts[..],
+        ),
+        (
+            "Pupil,Class,Parent,\n,,First name,Last name",
+            below,
+            &whole[..],
+        ),
+        (
+            "Pupil,Class,Parent 1,\nPupil,Class,First name,Last name",
+            below,
+            &whole[..],
+        ),
+        (
+            "Oppilas,Class,Huoltaja,\n,,First name,Last name",
+            below,
+            &whole[..],
+        ),
+        (
+            ",,Parent,\nPupil,Class,First name,Last name",
+            below,
+            &whole[..],
+        ),
+    ] {
+        let text = format!("{header}{row}");
+        assert!(mistake(&text).contains("two sets of names"), "{text}");
+        let columns = chosen
+            .iter()
+            .map(|(key, column)| ((*key).to_owned(), *column));
+        let options = Options {
+            columns: columns.collect(),
+            ..Options::default()
+        };
+        let sheet = read(&text, "h.test", &options).unwrap();
+        assert!(people(&sheet).starts_with("al.ek/Al Ek/"), "{text}");
+    }
+}
+
+#[test]
+fn one_set_of_names_can_have_any_upper_heading() {
+    for text in [
+        "Oppilas,,Class\nFirst name,Last name,\nAl,Ek,5a",
+        "Pupil,,Class,Teacher\nFirst name,Last name,,\nAl,Ek,5a,Eva Berg",
+        "Hill School,Spring,\nName,Vorname,Class\nEk,Al,5a",
+    ] {
+        assert_eq!(people(&sheet(text)), "al.ek/Al Ek/5a", "{text}");
+    }
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub(super) const FIRST_HEADINGS: [(Column, &str); 8] = [
 
 /// If a file has several columns for one purpose, the earlier line wins.
 #[rustfmt::skip]
-const MORE_HEADINGS: [(Column, &str); 16] = [
+const MORE_HEADINGS: [(Column, &str); 17] = [
     (Column::User, "samaccountname uid loginname anmeldename benutzer nomdutilisateur nombredeusuario usuário nomeutente \
         gebruikersnaam nazwaużytkownika kullanıcıadı логин имяпользователя 用户名 账号 帐号 登录名 帳號 ユーザー名 아이디 اسمالمستخدم"),
     (Column::Email, "userprincipalname upn benutzerprinzipalname 用户主体名称"),
@@ -40,6 +40,7 @@ const MORE_HEADINGS: [(Column, &str); 16] = [
     (Column::LastName, FAMILY_NAME_FIRST),
     (Column::Group, "homeroom abteilung departamento turma gruppo klas groep afdeling klasa grupa třída sınıf sınıfı klass osztály \
         lớp класс клас группа отдел 班级 班 部门 班級 部門 クラス 組 部署 반 부서 الصف القسم कक्षा"),
+    (Column::Group, SECTION),
     (Column::Groups, "gruppen klassen groupes grupos группы"),
     (Column::Grade, "年级 年級 学年 학년"),
     (Column::Grade, GRADE_OR_OTHER),
@@ -55,6 +56,11 @@ pub(super) const EMAIL: &str = "email emailaddress mail primaryemail emailadress
 /// These can also mean a mark or a course, or repeat the year that the class has in its name.
 pub(super) const GRADE_OR_OTHER: &str = "grade gradelevel year yeargroup jahrgang jahrgangsstufe stufe klassenstufe niveau curso \
     grado ano série anno leerjaar";
+/// These are the letter of a class if its year has a column too. Elsewhere they can mean any part of an organisation.
+pub(super) const SECTION: &str = "section division sección seção sezione şube";
+/// Above the columns of a name, these mean the people whom the list is about, rather than their parents or contacts.
+pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child employee staff member person schüler \
+    schülerin kind mitarbeiter élève étudiant alumno estudiante aluno alunno leerling uczeń öğrenci ученик 学生 學生 员工 生徒 학생";
 /// The abbreviations that spreadsheet programs write in dates.
 pub(super) const MONTHS: &str = "jan feb mar apr may jun jul aug sep sept oct nov dec mär mrz mai okt dez janv févr mars avr juin \
     juil août déc ene abr ago dic fev gen mag giu lug ott mrt mei янв фев мар апр май июн июл авг сен окт ноя дек";

@@ -348,15 +348,16 @@ fn check_group_count(count: usize) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Makes `5A` and `5a` in a list mean the same group. If existing groups differ only in case, the exact spelling is preferred.
+/// Makes `5A`, `5a` and the full-width `５A` in a list mean the same group. If existing groups differ only in that way, the exact
+/// spelling is preferred.
 fn unify_spellings(people: &mut [Person], groups: &[Group]) -> Result<(), Failure> {
-    let key = |name: &str| String::from_iter(name.to_lowercase().nfc());
+    let key = |name: &str| String::from_iter(name.nfkc()).to_lowercase();
     let exact: HashSet<&String> = groups.iter().map(|group| &group.name).collect();
     // Reversed, so that the first of several groups with the same key is inserted last, and wins.
     let spellings = groups
         .iter()
         .rev()
-        .map(|group| (group.name.to_lowercase(), group.name.clone()));
+        .map(|group| (key(&group.name), group.name.clone()));
     let mut spellings: HashMap<String, String> = spellings.collect();
     let mut listed = HashSet::new();
     for person in people {
@@ -409,4 +410,22 @@ fn first_password(context: &Context, person: &Person) -> Result<Option<String>, 
     }
     prepare_password(given).map_err(|e| Failure::usage(e.to_string()))?;
     Ok(Some(given.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_is_the_same_in_any_case_and_width() {
+        let mut people = ["5A", "５A", "５ａ", "5B"].map(|group| Person {
+            groups: vec![group.to_owned()],
+            ..Person::default()
+        });
+        unify_spellings(&mut people, &[]).unwrap();
+        assert_eq!(
+            people.map(|one| one.groups.concat()),
+            ["5A", "5A", "5A", "5B"]
+        );
+    }
 }
