@@ -4,6 +4,7 @@
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> std::process::ExitCode {
+    eider_base::lifecycle::disable_huge_pages();
     // `build.rs` sets the variable: the version, followed by the commit if that is known.
     eider_cli::main(eider::serve::run, env!("LONG_VERSION"))
 }

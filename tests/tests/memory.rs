@@ -360,3 +360,13 @@ async fn an_empty_room_is_unloaded_while_accounts_are_being_removed() -> Result<
     })
     .await
 }
+
+#[tokio::test]
+async fn the_server_takes_no_huge_pages() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    server.run()?;
+    let process = server.process_id().context("no process")?;
+    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
+    ensure!(status.contains("THP_enabled:\t0"), "{status}");
+    Ok(())
+}

@@ -401,6 +401,13 @@ fn prepare_data_directory(path: &std::path::Path) -> std::io::Result<()> {
     }
 }
 
+/// Turns off transparent huge pages for this process. A kernel that forces them on would round each stack and each of the
+/// allocator's arenas up to 2 MiB, and keep freed memory resident.
+pub fn disable_huge_pages() {
+    // If a sandbox refuses, the server only takes more memory.
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+}
+
 /// Raises the limit on open files to the hard limit. Returns the resulting limit, or `None` if it is unlimited.
 pub fn raise_file_limit() -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
