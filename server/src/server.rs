@@ -435,6 +435,7 @@ pub(crate) async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Opt
     tasks::spawn(files.clone().watch(storage.clone(), stop));
     let _ = tokio::time::timeout(UPLOAD_STORE_WAIT, problem.changed()).await;
 
+    measuring::watch_upload_disk(setup, files.clone());
     setup.metrics.on_scrape(move |metrics| {
         let is_up = problem.borrow().is_none();
         metrics.upload_store_up.set(&[], f64::from(u8::from(is_up)));

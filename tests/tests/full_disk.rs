@@ -1,11 +1,11 @@
-//! Tests that an operator can free space on the full disk of a server with SQLite.
+//! Tests that files leave room for messages, and that an operator can free space on the full disk of a server with SQLite.
 //!
 //! A deletion needs disk space too, for the write-ahead log. The server therefore keeps a *reserve*, a file of 64 MiB beside the
 //! database. A command that deletes data first removes this file if the disk is almost full. The server creates it again only
 //! when there is plenty of free space.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -13,6 +13,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::TIMEOUT;
+use futures_util::future::try_join_all;
+
+use crate::commands::refused;
+use crate::uploads::bench::{Browser, log_in, slot};
+use crate::waiting::until;
+
+const MIB: usize = 1 << 20;
+/// What the server keeps for messages on this disk.
+const KEPT_BYTES: u64 = 40 << 20;
 
 /// A shell script that mounts a file system at `$0`, and writes a wrapper script to `$1`, which runs the program `$2` in this
 /// mount namespace. It then waits for input, which keeps the namespace alive.
@@ -56,14 +65,24 @@ impl Disk {
         })
     }
 
-    /// Waits until the server has created its reserve, and takes all other space.
-    async fn fill(&self) -> Result<()> {
+    fn free_bytes(&self) -> Result<u64> {
+        let stat = rustix::fs::statvfs(&self.data)?;
+        Ok(stat.f_bavail * stat.f_frsize)
+    }
+
+    async fn await_reserve(&self) -> Result<()> {
         let began = Instant::now();
         while !fs::metadata(self.data.join("eider.sqlite-reserve")).is_ok_and(|file| file.len() > 0)
         {
             ensure!(began.elapsed() < TIMEOUT, "the server has no reserve");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
+        Ok(())
+    }
+
+    /// Waits until the server has created its reserve, and takes all other space.
+    async fn fill(&self) -> Result<()> {
+        self.await_reserve().await?;
         let mut filler = File::options()
             .create(true)
             .append(true)
@@ -116,5 +135,82 @@ async fn histories_and_accounts_can_be_deleted() -> Result<()> {
     server.terminate()?;
     disk.fill().await?;
     eider(&server, "user remove bert@localhost").await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn uploads_leave_room_for_messages_and_can_be_pruned() -> Result<()> {
+    let mut server = Server::plan(Kind::Eider, "[alerts]\ninterval_seconds = 1")?;
+    let disk = Disk::mount(&server)?;
+    server.run()?;
+    disk.await_reserve().await?;
+    if let Ok(inside) = server.authority.strip_prefix(server.directory.join("data")) {
+        server.authority = disk.data.join(inside);
+    }
+    server.add_accounts(&["anna".to_owned()], "pencil").await?;
+    let mut anna = log_in(&server, "anna").await?;
+    let browser = Browser::new(&server, None)?;
+
+    // Each of these fits when its slot is requested, but only two fit together.
+    let (video, mut slots) = (vec![0; 20 * MIB], Vec::new());
+    for _ in 0..4 {
+        slots.push(slot(&mut anna, "a.mp4", video.len(), "video/mp4").await?);
+    }
+    ensure!(browser.put(&slots[0].put, &video).await? == 201);
+    let puts = slots[1..].iter().map(|one| browser.put(&one.put, &video));
+    let mut statuses = try_join_all(puts).await?;
+    statuses.sort_unstable();
+    ensure!(statuses[1..] == [507, 507], "{statuses:?}");
+
+    let refusal = loop {
+        match slot(&mut anna, "a.jpg", 4 * MIB, "image/jpeg").await {
+            Ok(photo) => browser.put(&photo.put, &video[..4 * MIB]).await?,
+            Err(refusal) => break format!("{refusal:#}"),
+        };
+    };
+    ensure!(refusal.contains("resource-constraint"), "{refusal}");
+    // The database has written a little since the last file.
+    ensure!(disk.free_bytes()? > KEPT_BYTES - MIB as u64);
+    eider(&server, "user add bert@localhost").await?;
+
+    until("the alert", async || {
+        Ok(server.log_of_run().contains("disk-filling"))
+    })
+    .await?;
+    let findings = server.json_rows(&["check"])?;
+    let is_advice = |text: &str| text.contains("MiB by uploads") && text.contains("upload prune");
+    ensure!(
+        findings.iter().any(|one| is_advice(&one.to_string())),
+        "{findings:?}"
+    );
+
+    eider(&server, "upload prune --mib 1 --dry-run").await?;
+    ensure!(browser.ask("HEAD", &slots[0].get, "", b"").await?.status == 200);
+    eider(&server, "upload prune --mib 1").await?;
+    ensure!(browser.get(&slots[0].get, "").await?.status == 404);
+    let photo = slot(&mut anna, "a.jpg", 8 * MIB, "image/jpeg").await?;
+    ensure!(browser.put(&photo.put, &video[..8 * MIB]).await? == 201);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn backups_leave_room_for_messages_and_use_their_target() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let disk = Disk::mount(&server)?;
+    server.run()?;
+    disk.await_reserve().await?;
+    let mut zeros = io::repeat(0).take(disk.free_bytes()? - KEPT_BYTES / 2);
+    io::copy(&mut zeros, &mut File::create(disk.data.join("filler"))?)?;
+
+    let beside = server.directory.join("data/first.backup");
+    let command = format!("backup {}", beside.display());
+    refused(&server, &command, "kept for messages").await?;
+
+    for (name, flags) in [("plain", "--keep 1"), ("archives", "--keep 1 --uploads")] {
+        let target = server.directory.join(name);
+        fs::create_dir(&target)?;
+        eider(&server, &format!("backup {flags} {}", target.display())).await?;
+        ensure!(fs::read_dir(&target)?.count() == 1, "{name}");
+    }
     Ok(())
 }

@@ -10,6 +10,7 @@ pub(crate) mod certificates;
 pub(crate) mod cluster;
 pub mod configuration;
 pub(crate) mod database;
+mod disk;
 pub mod dns;
 mod file_proxy;
 pub(crate) mod finding;
@@ -59,6 +60,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         health::KINDS,
         cluster::KINDS,
         same_config::KINDS,
+        disk::KINDS,
         system::KINDS,
     ]
     .concat()

@@ -8,6 +8,7 @@ pub mod ad_hoc;
 pub mod address;
 pub mod api;
 pub mod audit;
+mod backup_space;
 mod calls;
 pub mod check;
 pub mod cluster_recovery;

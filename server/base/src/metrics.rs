@@ -328,6 +328,8 @@ metrics! {
     pub disk_free_bytes: Sampled = sampled(&[]) => Min,
     /// Total size of the file system of the data directory, in bytes.
     pub disk_size_bytes: Sampled = sampled(&[]) => Min,
+    /// Percentage of the `data` or `upload` directory's disk that uploads and backups may still use. At most 20 GiB count.
+    pub disk_spare_percent: Sampled = sampled(&["directory"]) => Min,
     /// 1 if the database responds and messages can be stored, otherwise 0.
     pub database_up: MemberLevel = family(&[]) => Min,
     /// 1 while a lock in the database stops logins or messages.

@@ -7,9 +7,10 @@
 
 pub(crate) mod archive;
 pub(crate) mod rotation;
+mod target;
 
 use std::fs::File;
-use std::io::{self, BufWriter, IsTerminal as _};
+use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::num::NonZeroUsize;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,8 @@ use eider_admin::operations::server::{BackupWrite, ServerStatus};
 use eider_admin::protocol::{Failure, FailureKind, Reply, Table, Tables, parse_reply};
 use eider_admin::socket::ControlClient;
 use eider_config::{Config, Engine, UploadPlace};
-use eider_storage::{BackupFile, PERMILLE};
+use eider_storage::PERMILLE;
+use eider_storage::disk::ClaimingFile;
 use eider_uploads::store::{BlobStore as _, Folder, new_id};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -37,6 +39,7 @@ pub(crate) const STDIO_PATH: &str = "-";
 const TEMPORARY_PREFIX: &str = "eider-backup.tmp-";
 /// A temporary backup of this age was left by a command that was killed.
 const TEMPORARY_MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
+const BUFFER_BYTES: usize = 1 << 20;
 
 /// The arguments of `eider backup`.
 #[derive(Debug, Clone, Args)]
@@ -49,7 +52,8 @@ pub struct Backup {
     /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N
     #[arg(long, value_name = "N")]
     keep: Option<NonZeroUsize>,
-    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the data directory]
+    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the data directory, or the
+    /// target's if that has no room]
     #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
 }
@@ -71,12 +75,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
     };
     // With --keep, this process writes the file, because the directory may not be mounted in the server's container.
     let summary = if backup.uploads || backup.keep.is_some() {
-        // `BackupFile` writes under a temporary name until `finish`, so that an incomplete backup never has the target's name.
-        let file = BackupFile::new(&target)?;
-        let open = File::create_new(file.path()).map_err(|e| cannot_write(&target, &e))?;
-        let summary = write(global, &backup, open).await?;
-        file.finish()?;
-        summary
+        target::write_file(global, &backup, &target).await?
     } else {
         let target = target.clone();
         Summary::from(write_database(global, target).await?)
@@ -120,7 +119,7 @@ async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
 }
 
 /// Backs up the database to a temporary file, and copies that file to `to`. With `--uploads`, adds the uploaded files.
-async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary, Failure> {
+async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Failure> {
     let (uploads, data_directory) = match global.load_without_secrets() {
         Ok(config) => (
             backup.uploads.then(|| upload_folder(&config)).transpose()?,
@@ -151,10 +150,13 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     }
     let copy = || {
         let mut database = opened?;
+        let mut to = BufWriter::with_capacity(BUFFER_BYTES, ClaimingFile(to));
         // The files are read after the database, so that every upload listed in the database is included.
         match &uploads {
-            Some(uploads) => archive::write(&mut database, uploads, BufWriter::new(to)).map(Some),
-            None => io::copy(&mut database, &mut to).map(|_| None),
+            Some(uploads) => archive::write(&mut database, uploads, to).map(Some),
+            None => io::copy(&mut database, &mut to)
+                .and_then(|_| to.flush())
+                .map(|()| None),
         }
     };
     let uploads = tokio::task::block_in_place(copy).map_err(|e| cannot_write(&backup.file, &e))?;

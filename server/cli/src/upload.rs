@@ -1,7 +1,9 @@
-//! `eider upload`: lists and deletes the files that an account has uploaded (XEP-0363).
+//! `eider upload`: lists and deletes uploaded files (XEP-0363).
 
 use clap::Subcommand;
-use eider_admin::operations::uploads::{UploadDelete, UploadInfo, UploadList};
+use eider_admin::operations::uploads::{
+    PrunedFiles, UploadDelete, UploadInfo, UploadList, UploadPrune,
+};
 use eider_admin::protocol::Failure;
 
 use crate::page::Page;
@@ -29,6 +31,15 @@ pub enum Upload {
         /// Delete it only if an account of this host has uploaded it
         #[arg(long)]
         host: Option<String>,
+    },
+    /// Free space by deleting the oldest files of all accounts, except profile and permanent files
+    Prune {
+        /// The space to free, in MiB
+        #[arg(long, value_name = "N")]
+        mib: u32,
+        /// Only show how many files would be deleted, and up to which date
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -60,8 +71,21 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
             let deleted = ask(global, UploadDelete { file, host }).await?;
             output::result(global, &deleted, "the file was deleted");
         }
+        Upload::Prune { mib, dry_run } => {
+            let pruned = ask(global, UploadPrune { mib, dry_run }).await?;
+            output::result(global, &pruned, &describe(&pruned, dry_run));
+        }
     }
     Ok(())
+}
+
+fn describe(pruned: &PrunedFiles, dry_run: bool) -> String {
+    let Some(until) = &pruned.until else {
+        return "there are no files that can be deleted".to_owned();
+    };
+    let done = if dry_run { "would delete" } else { "deleted" };
+    let (files, size) = (pruned.files, output::bytes(pruned.bytes));
+    format!("{done} the files that were uploaded until {until}: {files}, with {size}")
 }
 
 fn list(global: &Global, files: &[UploadInfo]) {

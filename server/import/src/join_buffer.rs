@@ -38,6 +38,7 @@ impl JoinBuffer {
     }
 
     pub fn add(&self, table: &str, key: &str, line: u64, values: &[&str]) -> Result<(), Error> {
+        crate::temporary::check_space()?;
         let content = serde_json::to_string(values).map_err(failed)?;
         let sql = "INSERT INTO held (source, key, line, content) VALUES (?, ?, ?, ?)";
         let mut insert = self.0.prepare_cached(sql).map_err(failed)?;

@@ -14,6 +14,7 @@ pub mod prosody;
 pub mod record;
 pub mod sink;
 pub mod staging;
+mod temporary;
 pub mod values;
 pub mod xep0227;
 

@@ -107,6 +107,7 @@ fn prepared_host(host: &str) -> String {
 
 /// Sets the directory of all temporary SQLite files of this process. No database may be open yet.
 pub fn set_directory(directory: &Path) -> Result<(), Error> {
+    crate::temporary::watch(directory);
     let (db, name) = (Connection::open_in_memory()?, directory.to_string_lossy());
     let set = db.pragma_update(None, "temp_store_directory", &*name);
     set.map_err(|error| Error::Sink(format!("{name}: {error}")))
@@ -136,6 +137,7 @@ impl Staging {
     }
 
     fn run(&self, sql: &str, values: impl rusqlite::Params) -> Result<(), Error> {
+        crate::temporary::check_space()?;
         self.db.prepare_cached(sql)?.execute(values)?;
         Ok(())
     }

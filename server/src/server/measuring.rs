@@ -13,7 +13,9 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{clock, tasks};
 use eider_config::Config;
+use eider_storage::disk::Disk;
 use eider_tls::{TlsContext, acme};
+use eider_uploads::store::Files;
 
 use super::Setup;
 use super::core::Core;
@@ -117,13 +119,26 @@ fn measure_certificates(metrics: &Metrics, config: &Config, tls: &TlsContext) {
     }
 }
 
+/// Reports the disk of the upload directory, unless it is that of the data directory.
+pub(super) fn watch_upload_disk(setup: &Setup, files: Arc<Files>) {
+    let data = Disk::at(&setup.reloader.current().data_directory).map(|disk| disk.device);
+    setup.metrics.on_scrape(move |metrics| {
+        if let Some(disk) = files.disk()
+            && Some(disk.device) != data
+        {
+            metrics
+                .disk_spare_percent
+                .set(&["upload"], disk.spare_percent());
+        }
+    });
+}
+
 fn measure_disk(metrics: &Metrics, directory: &Path) {
-    // Some network and virtual file systems report a size of 0.
-    if let Ok(stat) = rustix::fs::statvfs(directory)
-        && stat.f_blocks > 0
-    {
-        let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize) as f64;
-        metrics.disk_free_bytes.set(&[], bytes(stat.f_bavail));
-        metrics.disk_size_bytes.set(&[], bytes(stat.f_blocks));
+    if let Some(disk) = Disk::at(directory) {
+        metrics.disk_free_bytes.set(&[], disk.free as f64);
+        metrics.disk_size_bytes.set(&[], disk.size as f64);
+        metrics
+            .disk_spare_percent
+            .set(&["data"], disk.spare_percent());
     }
 }

@@ -25,6 +25,7 @@ mod config;
 mod conversations;
 mod copy;
 mod device_passwords;
+pub mod disk;
 mod dsn;
 mod erasures;
 mod error;
@@ -152,7 +153,7 @@ pub use transfers::{
     Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas, Transfers,
 };
 pub use uploads::{
-    HOST_UPLOADS, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
+    HOST_UPLOADS, OldestUploads, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
 };
 pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};

@@ -5,6 +5,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Sql, Transaction, Workload, statement};
 use crate::{AccountId, Error, Timestamp};
 
 /// How long an upload slot counts towards the quota before its file arrives.
@@ -62,8 +63,17 @@ pub enum Reserved {
     NotBefore(Timestamp),
 }
 
+/// The oldest evictable files of all accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OldestUploads {
+    pub files: u64,
+    pub bytes: u64,
+    /// When the newest of them was created. `None` if there are none.
+    pub until: Option<Timestamp>,
+}
+
 #[async_trait]
-pub trait Uploads {
+pub trait Uploads: Sql {
     /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space or the host's quota would be
     /// exceeded, and `Conflict` if the account no longer exists.
     async fn upload_reserve(
@@ -103,6 +113,33 @@ pub trait Uploads {
         id: &str,
         now: Timestamp,
     ) -> Result<bool, Error>;
+
+    /// The oldest message and ephemeral files that have `bytes` together, or all if they have less. Files of the same age are
+    /// included together.
+    async fn upload_oldest(&self, bytes: u64, now: Timestamp) -> Result<OldestUploads, Error> {
+        let sql = "SELECT count(*), CAST(coalesce(sum(size), 0) AS bigint), max(made_at) FROM
+                   (SELECT size, made_at, sum(size) OVER (ORDER BY made_at) - sum(size) OVER (PARTITION BY made_at) AS older
+                    FROM upload WHERE stored_at IS NOT NULL AND purpose IN (0, 2) AND expires_at > $1) f
+                   WHERE older < CAST($2 AS bigint)";
+        let query = statement!(sql, now, i64::try_from(bytes).unwrap_or(i64::MAX));
+        let rows = self.select_as(Workload::FullScan, query).await?;
+        let oldest = rows.first(|row| {
+            Ok(OldestUploads {
+                files: row.get::<i64>(0)?.unsigned_abs(),
+                bytes: row.get::<i64>(1)?.unsigned_abs(),
+                until: row.get(2)?,
+            })
+        })?;
+        oldest.ok_or_else(|| Error::Other("the sum of the uploads is missing".to_owned()))
+    }
+
+    /// Evicts a batch of the message and ephemeral files that were created by `until`, and returns their number.
+    async fn upload_evict(&self, until: Timestamp, now: Timestamp) -> Result<u64, Error> {
+        let sql = "UPDATE upload SET expires_at = 0 WHERE id IN (SELECT id FROM upload
+                   WHERE stored_at IS NOT NULL AND purpose IN (0, 2) AND made_at <= $1 AND expires_at > $2 LIMIT $3)";
+        let evict = Transaction::of([statement!(sql, until, now, STEP_ROWS)]);
+        self.transact(evict.for_maintenance()).await
+    }
 
     /// The ids of stored files that have expired by `now`. Evicted files count as expired at any time.
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;

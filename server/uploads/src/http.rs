@@ -167,7 +167,7 @@ async fn admit(
         let other = "The Content-Type differs from the one in the upload request.\n";
         return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
     }
-    let incoming = folder.begin(&id).await;
+    let incoming = folder.begin(&id, upload.size).await;
     Ok(PendingUpload {
         id,
         size: upload.size,
@@ -193,7 +193,7 @@ fn write_failed(error: &io::Error) -> Refusal {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (
             StatusCode::INSUFFICIENT_STORAGE,
-            "The server does not have enough storage space for the file.\n",
+            "The server does not have enough storage space for the file. The rest is kept for messages.\n",
         ),
         _ => UNAVAILABLE,
     }

@@ -16,7 +16,9 @@ use aws_lc_rs::{digest, rand};
 pub use bucket::Bucket;
 pub use directory::{Folder, Part};
 use eider_config::{Config, Host, UploadPlace};
+use eider_storage::disk::Disk;
 use eider_storage::{Storage, Upload};
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -123,6 +125,7 @@ pub struct StoreProblem {
 pub struct Files {
     store: Box<dyn BlobStore>,
     problem: watch::Sender<Option<StoreProblem>>,
+    disk: Mutex<Option<Disk>>,
 }
 
 impl Files {
@@ -139,6 +142,7 @@ impl Files {
         Some(Files {
             store,
             problem: watch::Sender::new(Some(problem)),
+            disk: Mutex::new(None),
         })
     }
 
@@ -150,6 +154,11 @@ impl Files {
     /// Watches the reason why the store cannot be used. The value is `None` while it is usable.
     pub fn problem(&self) -> watch::Receiver<Option<StoreProblem>> {
         self.problem.subscribe()
+    }
+
+    /// The file system of the upload directory at the last check. `None` for a bucket.
+    pub fn disk(&self) -> Option<Disk> {
+        *self.disk.lock()
     }
 
     /// Checks that the store is reachable and belongs to this database.
@@ -173,6 +182,11 @@ impl Files {
             *current = problem;
             true
         });
+
+        if let Backend::Directory(folder) = self.store.backend() {
+            let disk = folder.disk().await;
+            *self.disk.lock() = disk;
+        }
     }
 
     /// Checks the store periodically, because a network file system can disappear and return.

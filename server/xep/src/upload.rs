@@ -179,6 +179,14 @@ pub async fn give(
 ) -> Result<(String, String), StanzaError> {
     check(config, &requested)?;
     let store = files.store().ok_or_else(unavailable)?;
+    if let Backend::Directory(folder) = store.backend()
+        && let Err(error) = folder.check_space(requested.size).await
+    {
+        tracing::info!(%error, "an upload is refused");
+        let text = "The server does not have enough storage space for the file. The rest is kept for messages";
+        return Err(unavailable().text(text));
+    }
+
     let now = clock::timestamp();
     let upload = Upload {
         id: store::new_id(),

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use eider_base::clock;
 use eider_base::dns::Dns;
@@ -23,7 +23,7 @@ use crate::operations::server::{CallsShow, DatabaseShow, ServerStatus};
 use crate::operations::uploads::UploadSlot;
 use crate::operations::users::UserList;
 use crate::operations::{Operation, Request};
-use crate::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind, parse_reply};
+use crate::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind, Status, parse_reply};
 
 /// The server that is checked. It may be stopped.
 pub trait Server {
@@ -121,7 +121,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     let mut of_database = database_findings(server, config).await;
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
-    findings.extend(system::check(config, now, status.as_ref()));
+    findings.extend(machine_findings(config, now, status.as_ref()).await);
     if let Some(status) = &status {
         let alerts = server.call(AlertList {}).await.unwrap_or_default();
         super::health::add(&mut findings, status, &alerts);
@@ -195,6 +195,18 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
             findings.push(found);
         }
     }
+    findings
+}
+
+async fn machine_findings(
+    config: &Config,
+    now: SystemTime,
+    running: Option<&Status>,
+) -> Vec<Finding> {
+    let owned = config.clone();
+    let of_disks = tokio::task::spawn_blocking(move || super::disk::check(&owned)).await;
+    let mut findings = of_disks.unwrap_or_default();
+    findings.extend(system::check(config, now, running));
     findings
 }
 

@@ -1,4 +1,4 @@
-//! Checks the machine: the open file limit, free disk space and the clock.
+//! Checks the machine: the open file limit and the clock.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -11,8 +11,6 @@ use crate::protocol::Status;
 
 /// File descriptors that the server needs in addition to one per connection.
 const EXTRA_DESCRIPTORS: u64 = 256;
-/// Free disk space below this is reported.
-const DISK_BYTES: u64 = 1 << 30;
 
 const FILES: Kind = Kind {
     id: "file-limit",
@@ -22,15 +20,6 @@ const FILES: Kind = Kind {
     effect: "new clients cannot connect once the limit is reached",
     remedy: "run `systemctl edit eider` and set `LimitNOFILE={wanted}` under `[Service]`; without systemd, use `ulimit -Hn \
              {wanted}`",
-};
-
-const DISK: Kind = Kind {
-    id: "disk-full",
-    severity: Severity::Error,
-    symptom: Symptom::Messages,
-    what: "{directory} has only {free} MiB of free disk space",
-    effect: "once the disk is full, messages bounce with resource-constraint",
-    remedy: "free some space (see `df -h {directory}`), or lower archive.retention_days",
 };
 
 const CLOCK_UNSYNCHRONISED: Kind = Kind {
@@ -51,7 +40,7 @@ const CLOCK_BACK: Kind = Kind {
     remedy: "check the clock with `timedatectl status`, and run `timedatectl set-ntp true`",
 };
 
-pub const KINDS: &[&Kind] = &[&FILES, &DISK, &CLOCK_UNSYNCHRONISED, &CLOCK_BACK];
+pub const KINDS: &[&Kind] = &[&FILES, &CLOCK_UNSYNCHRONISED, &CLOCK_BACK];
 
 /// Checks the machine. If the server is running, the file limit comes from its status.
 pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<Finding> {
@@ -69,7 +58,6 @@ pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<
     };
     let mut findings = Vec::new();
     findings.extend(check_file_limit(limit, connections));
-    findings.extend(check_disk_space(&config.data_directory));
     findings.extend(check_future_mtime(&config.data_directory, now));
     if synchronised() == Some(false) {
         findings.push(CLOCK_UNSYNCHRONISED.finding(&[]));
@@ -89,14 +77,6 @@ fn check_file_limit(limit: Option<u64>, connections: u64) -> Option<Finding> {
         ("connections", &connections),
         ("wanted", &wanted),
     ]))
-}
-
-fn check_disk_space(directory: &Path) -> Option<Finding> {
-    let stat = rustix::fs::statvfs(directory).ok()?;
-    let free = stat.f_bavail.saturating_mul(stat.f_frsize);
-    let mebibytes = free >> 20;
-    let finding = || DISK.finding(&[("directory", &directory.display()), ("free", &mebibytes)]);
-    (free < DISK_BYTES).then(finding)
 }
 
 /// Reports a data file whose modification time is in the future, which shows that the clock was set back.

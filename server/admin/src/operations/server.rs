@@ -290,7 +290,8 @@ impl Operation for BackupWrite {
                 silent: Vec::new(),
             });
         };
-        let counts = context.storage().backup(&target, &progress).await?;
+        let backup = context.storage().backup(&target, &progress);
+        let counts = crate::backup_space::guard(&context.config, &target, backup).await?;
         tracing::info!(target = %target.display(), "backup written");
         Ok(Tables::from(counts))
     }

@@ -144,6 +144,7 @@ transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.e
 upload-create {"request":"upload-create","account":"a@one.example","name":"hunter2","bytes":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}
+upload-prune {"request":"upload-prune","mib":5,"dry_run":true}
 upload-slot {"request":"upload-slot","host":"one.example"}
 full-backlogs {"request":"full-backlogs"}
 cluster-status {"request":"cluster","seen_here":true}

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_storage::disk::MIB;
 use eider_storage::{Storage, Upload};
 use eider_uploads::store;
 use eider_uploads::store::Files;
@@ -18,6 +19,7 @@ use crate::accounts::date;
 use crate::acting;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
+use crate::runtime::maintenance::files::remove_expired;
 
 /// The content of the test file that `eider check` uploads.
 pub const CONTENT: &str = "eider check\n";
@@ -31,6 +33,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadCreate>(),
     Entry::of::<UploadList>(),
     Entry::of::<UploadDelete>(),
+    Entry::of::<UploadPrune>(),
 ];
 
 inputs! {
@@ -68,6 +71,15 @@ inputs! {
         pub file: String,
         /// Only if an account of this host has uploaded it.
         pub host: Option<String>,
+    }
+
+    /// Frees space by deleting the oldest files of all accounts. Profile and permanent files are kept.
+    pub struct UploadPrune {
+        /// The space to free, in MiB.
+        pub mib: u32,
+        /// Only reports what would be deleted.
+        #[serde(default)]
+        pub dry_run: bool,
     }
 }
 
@@ -200,6 +212,63 @@ impl Operation for UploadDelete {
     }
 }
 
+impl Operation for UploadPrune {
+    type Output = PrunedFiles;
+    const DECLARATION: Declaration = Declaration::changes("uploads", "upload-prune")
+        .freeing_space()
+        .needs(Needs::Database)
+        .title("Delete the oldest files")
+        .warning("Links to these files stop working. This cannot be undone.");
+    audit!(mib, dry_run);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        if self.mib == 0 {
+            return Err(Failure::usage("mib must be at least 1"));
+        }
+
+        let (storage, now) = (context.storage(), clock::timestamp());
+        let oldest = storage
+            .upload_oldest(u64::from(self.mib) * MIB, now)
+            .await?;
+        let pruned = PrunedFiles {
+            files: oldest.files,
+            bytes: oldest.bytes,
+            until: oldest.until.map(date),
+        };
+        if self.dry_run {
+            return Ok(pruned);
+        }
+        if let Some(until) = oldest.until {
+            while storage.upload_evict(until, now).await? > 0 {}
+            tracing::info!(files = pruned.files, "oldest uploads deleted by command");
+            delete_contents(context).await?;
+        }
+        Ok(pruned)
+    }
+}
+
+/// Deletes evicted files without waiting for maintenance, which does not run while the server is stopped.
+async fn delete_contents(context: &Context) -> Result<(), Failure> {
+    let failed = |why: String| {
+        let what = format!("the links no longer work, but the space is not free yet: {why}");
+        Failure::new(FailureKind::Failed, what)
+            .hint("a running server keeps trying to delete the files")
+    };
+    let files = match &context.commands.live {
+        Some(live) => live.files.clone(),
+        None => Files::of(&context.config).map(Arc::new),
+    };
+    let files = files.ok_or_else(|| failed("no upload store is configured".to_owned()))?;
+    if files.store().is_none() {
+        files.check(context.storage()).await;
+    }
+
+    let store = files.store();
+    let store = store.ok_or_else(|| failed("the upload store is unavailable".to_owned()))?;
+    let removed = remove_expired(context.storage(), store, None).await;
+    removed.map(drop).map_err(|error| failed(error.to_string()))
+}
+
 /// The id in a file's URL, whatever its scheme and host, or the text itself if that is an id.
 fn file_id(text: &str) -> Option<&str> {
     let marker = format!("{}/", store::PATH);
@@ -214,6 +283,17 @@ pub struct DeletedFile {
     pub host: String,
     /// Its name, as the client sent it.
     pub name: String,
+}
+
+/// The oldest files, which were deleted or would be.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct PrunedFiles {
+    /// Their number.
+    pub files: u64,
+    /// Their total size.
+    pub bytes: u64,
+    /// When the newest of them was uploaded: `2026-03-01T12:00:00Z`.
+    pub until: Option<String>,
 }
 
 /// One uploaded file.

@@ -319,17 +319,13 @@ pub const CONDITIONS: &[Condition] = &[
         name: "disk-filling",
         severity: Urgency::Warning,
         scope: Scope::Member,
-        // A large disk that is 90% full still has plenty of room.
-        measure: Measure::Percent {
-            part: "eider_disk_free_bytes",
-            whole: "eider_disk_size_bytes",
-            cap: Some(20.0 * 1024.0 * 1024.0 * 1024.0),
-        },
-        by: None,
-        trigger: Trigger::Below(10),
-        seconds: 300,
-        summary: "The disk with the data directory is almost full.",
-        remedy: "Enlarge the disk, or keep messages and uploads for a shorter time.",
+        measure: Measure::Gauge("eider_disk_spare_percent"),
+        by: Some("directory"),
+        trigger: Trigger::Below(eider_storage::disk::LOW_PERCENT),
+        // Uploads can use up the rest within minutes.
+        seconds: 0,
+        summary: "The disk with the {subject} directory is almost full. Uploads and backups will be refused first.",
+        remedy: "Run `eider check` to see what uses the space. Enlarge the disk, or delete old files with `eider upload prune`.",
     },
     Condition {
         name: "limit-near",

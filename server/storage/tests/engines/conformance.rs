@@ -256,7 +256,7 @@ macro_rules! conformance {
             sessions::records_are_as_last_written,
             sessions::taken_once, sessions::taken_with_watermark, sessions::taken_with_the_watermark_of_archive_rows,
             uploads::upload_life, uploads::uploads_of_a_day, uploads::old_files_make_room, uploads::files_go_with_their_account,
-            uploads::files_are_listed_and_expired,
+            uploads::files_are_listed_and_expired, uploads::the_oldest_files_are_evicted,
             maintenance::meta_is_made_once, maintenance::description, maintenance::backup_is_whole,
             maintenance::closed_is_unavailable, strangers::every_call,
         }

@@ -6,10 +6,11 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use eider_storage::disk::{self, Disk};
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
 use rustix::io::{ReadWriteFlags, preadv2};
@@ -24,6 +25,8 @@ pub type Content = BoxStream<'static, io::Result<Bytes>>;
 const CHUNK_BYTES: u64 = 64 * 1024;
 /// The most bytes that are buffered while an upload arrives faster than it is written.
 const BUFFER_BYTES: usize = 256 * 1024;
+/// How long a request for an upload URL waits for a file system that hangs.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The extension of a file that is still being written.
 const PART: &str = "part";
 
@@ -47,19 +50,41 @@ impl Folder {
         Path::new(&name[..2]).join(name)
     }
 
-    /// Creates the temporary file for an upload.
-    pub async fn begin(&self, id: &str) -> io::Result<Part> {
+    /// The directory's file system, or `None` if it cannot be measured.
+    pub(super) async fn disk(&self) -> Option<Disk> {
+        let path = self.path.clone();
+        spawn_blocking(move || Disk::at(&path)).await.ok()?
+    }
+
+    /// Checks whether a file fits now. Nothing is reserved, so writing it can still be refused.
+    ///
+    /// # Errors
+    /// If it would take the space that is kept for messages.
+    pub async fn check_space(&self, size: u64) -> io::Result<()> {
+        let path = self.path.clone();
+        let checked = blocking(move || match File::open(path) {
+            Ok(directory) => disk::claim(&directory, size).map(drop),
+            Err(_) => Ok(()),
+        });
+        let checked = tokio::time::timeout(MEASURE_TIMEOUT, checked).await;
+        checked.unwrap_or(Ok(()))
+    }
+
+    /// Creates the temporary file for an upload of `size` bytes.
+    pub async fn begin(&self, id: &str, size: u64) -> io::Result<Part> {
         let target = self.file(id);
         // Concurrent uploads of the same file get separate temporary files.
         let part = target.with_extension(format!("{}.{PART}", new_id()));
         let (folder, path) = (self.path.join(&id[..2]), part.clone());
         let file = blocking(move || {
-            std::fs::create_dir_all(folder)?;
+            std::fs::create_dir_all(&folder)?;
+            disk::claim(&File::open(folder)?, size)?;
             File::create_new(path)
         });
         Ok(Part {
             file: Arc::new(file.await?),
             buffer: Vec::new(),
+            unwritten: size,
             writing: None,
             path: Some(part),
             target,
@@ -189,7 +214,7 @@ impl BlobStore for Folder {
     }
 
     async fn mark(&self, name: &str) -> io::Result<()> {
-        let mut file = self.begin(name).await?;
+        let mut file = self.begin(name, 0).await?;
         file.sync().await?;
         file.persist().await
     }
@@ -231,6 +256,8 @@ pub struct Part {
     file: Arc<File>,
     /// The bytes that arrived during the current write.
     buffer: Vec<u8>,
+    /// The expected bytes whose write has not started.
+    unwritten: u64,
     writing: Option<JoinHandle<io::Result<()>>>,
     /// The temporary path, or `None` after the rename.
     path: Option<PathBuf>,
@@ -253,7 +280,14 @@ impl Part {
     async fn start_write(&mut self) -> io::Result<()> {
         self.finish_write().await?;
         let (file, bytes) = (self.file.clone(), std::mem::take(&mut self.buffer));
-        self.writing = Some(spawn_blocking(move || (&*file).write_all(&bytes)));
+        // The whole rest must fit, so that a file fails early. It is claimed only during a write, so that a client cannot hold
+        // space by sending nothing.
+        let rest = self.unwritten.max(bytes.len() as u64);
+        self.unwritten = rest - bytes.len() as u64;
+        self.writing = Some(spawn_blocking(move || {
+            let _claim = disk::claim(&*file, rest)?;
+            (&*file).write_all(&bytes)
+        }));
         Ok(())
     }
 
@@ -329,7 +363,7 @@ mod tests {
         folder.remove(ID).await.unwrap();
         let content: Vec<u8> = (0..200_000_u32).map(|n| n as u8).collect();
         for is_kept in [false, true] {
-            let mut file = folder.begin(ID).await.unwrap();
+            let mut file = folder.begin(ID, 200_000).await.unwrap();
             for piece in content.chunks(70_001) {
                 file.write(piece).await.unwrap();
             }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eider_storage::disk;
 use eider_xmpp::element::Element;
 use eider_xmpp::stanza::attribute;
 use tokio::fs::{File, OpenOptions};
@@ -32,6 +33,12 @@ pub async fn create(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true).mode(0o600);
     options.open(path).await
+}
+
+/// Writes to a file of an export, unless that would take the space that is kept for messages.
+pub async fn append(file: &mut File, bytes: &[u8]) -> io::Result<()> {
+    let _claim = disk::claim(&*file, bytes.len() as u64)?;
+    file.write_all(bytes).await
 }
 
 impl Output {
@@ -87,7 +94,7 @@ impl Output {
     async fn write(&mut self) -> io::Result<()> {
         let chunk = Bytes::from(std::mem::take(&mut self.text));
         match &mut self.target {
-            Target::File(file) => file.write_all(&chunk).await,
+            Target::File(file) => append(file, &chunk).await,
             Target::Channel(to) => {
                 let sent = to.send_timeout(chunk, SEND_TIMEOUT).await;
                 sent.map_err(|_| io::Error::other("the receiver has stopped reading"))

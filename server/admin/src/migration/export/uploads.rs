@@ -12,7 +12,7 @@ use futures_util::StreamExt as _;
 use tokio::io::AsyncWriteExt as _;
 
 use super::directory::create_directory;
-use super::output::{Output, create};
+use super::output::{Output, append, create};
 use super::{Error, Export, PAGE_ROWS};
 
 /// The directory for the files, below the export's own.
@@ -58,7 +58,7 @@ impl Copier {
         let path = format!("{DIRECTORY}/{}", upload.id);
         let mut file = create(&self.root.join(&path)).await?;
         while let Some(chunk) = content.next().await {
-            file.write_all(&chunk?).await?;
+            append(&mut file, &chunk?).await?;
         }
         file.flush().await?;
         Ok(Some(path))

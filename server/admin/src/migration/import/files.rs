@@ -33,7 +33,8 @@ async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Re
         Backend::Directory(folder) => folder,
         Backend::Bucket(bucket) => return bucket.put_file(id, path, size).await,
     };
-    let (mut file, mut part) = (tokio::fs::File::open(path).await?, folder.begin(id).await?);
+    let mut file = tokio::fs::File::open(path).await?;
+    let mut part = folder.begin(id, size).await?;
     let mut chunk = vec![0; CHUNK_BYTES];
     while let read @ 1.. = file.read(&mut chunk).await? {
         part.write(&chunk[..read]).await?;

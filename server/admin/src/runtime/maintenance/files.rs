@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::clock;
+use eider_base::{clock, retry};
 use eider_config::ConfigWatch;
 use eider_storage::{Storage, Timestamp};
 use eider_uploads::store;
@@ -31,6 +31,12 @@ const LAST_PREFIX: u8 = u8::MAX;
 const ARRIVALS_AT_ONCE: usize = 8;
 /// Files deleted before the database is updated.
 const FILES_PER_STEP: u32 = 100;
+/// Files that cannot be deleted, after which a pass is abandoned.
+const STUCK_FILES_MAX: usize = 1_000;
+/// The time that a pass may spend on failed deletions, because each may wait for a timeout.
+const STUCK_TIME_MAX: Duration = Duration::from_secs(30);
+/// Consecutive passes with a failed deletion that raise an alert.
+const STUCK_PASSES: u32 = 6;
 /// Old slots that are looked up in the bucket in one step.
 const SLOTS_PER_STEP: u32 = 100;
 /// Failed lookups after which a step is abandoned, because the bucket is probably down and each lookup may wait for a timeout.
@@ -48,6 +54,12 @@ pub(crate) enum Error {
     Store(#[from] std::io::Error),
     #[error(transparent)]
     Arrival(#[from] store::Error),
+    #[error("cannot delete the file {id} in {place}: {error}")]
+    Stuck {
+        id: String,
+        place: String,
+        error: std::io::Error,
+    },
 }
 
 /// Registers and deletes files in small steps until `stop` is cancelled.
@@ -62,6 +74,7 @@ pub fn run(
         let (mut batch, mut compared_at) = (0, Instant::now());
         // Whether the last `settle_old_slots` succeeded.
         let mut is_settled = false;
+        let mut stuck_passes = 0;
         loop {
             let work = async {
                 let time = clock::timestamp();
@@ -76,10 +89,8 @@ pub fn run(
                             .map(|()| 0),
                     );
                 }
-                log_result(
-                    "deleting expired uploads",
-                    remove_expired(&*storage, store, now).await,
-                );
+                let removed = remove_expired(&*storage, store, now).await;
+                report_removal(removed, &mut stuck_passes);
                 // No slot is deleted while the clock is not trusted, so more passes would only look up the same ones.
                 if now.is_some() || !is_settled {
                     let settled = settle_old_slots(&*storage, store, quota, now).await;
@@ -105,6 +116,18 @@ pub fn run(
             }
         }
     })
+}
+
+/// Logs the result of `remove_expired`, and raises an alert if deletions keep failing.
+fn report_removal(result: Result<usize, Error>, stuck_passes: &mut u32) {
+    let is_stuck = matches!(result, Err(Error::Stuck { .. }));
+    *stuck_passes = if is_stuck { *stuck_passes + 1 } else { 0 };
+    match result {
+        Err(error) if *stuck_passes >= STUCK_PASSES => {
+            retry::report_permanent("delete an expired upload", &error);
+        }
+        result => log_result("deleting expired uploads", result),
+    }
 }
 
 fn log_result(what: &str, result: Result<usize, Error>) {
@@ -170,26 +193,46 @@ async fn settle_old_slots(
     result
 }
 
-/// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted.
+/// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted. A file that
+/// cannot be deleted is skipped, and reported at the end.
 pub(crate) async fn remove_expired(
     storage: &dyn Storage,
     store: &dyn BlobStore,
     now: Option<Timestamp>,
 ) -> Result<usize, Error> {
     let now = now.unwrap_or_default();
-    let mut files = 0;
-    loop {
-        let ended = storage.upload_ended(now, FILES_PER_STEP).await?;
+    let (mut files, mut failure) = (0, None);
+    let (mut stuck, mut stuck_time) = (HashSet::new(), Duration::ZERO);
+    while stuck.len() < STUCK_FILES_MAX && stuck_time < STUCK_TIME_MAX {
+        let limit = FILES_PER_STEP + stuck.len() as u32;
+        let mut ended = storage.upload_ended(now, limit).await?;
+        ended.retain(|id| !stuck.contains(id));
         if ended.is_empty() {
-            return Ok(files);
+            break;
         }
-        for id in &ended {
-            store.remove(id).await?;
+
+        let mut removed = Vec::new();
+        for id in ended {
+            let began = Instant::now();
+            let Err(error) = store.remove(&id).await else {
+                removed.push(id);
+                continue;
+            };
+            stuck.insert(id.clone());
+            let place = store.place();
+            failure = Some(Error::Stuck { id, place, error });
+            stuck_time += began.elapsed();
+            if stuck_time >= STUCK_TIME_MAX {
+                break;
+            }
         }
-        storage.upload_removed(&ended).await?;
-        files += ended.len();
+        if !removed.is_empty() {
+            storage.upload_removed(&removed).await?;
+        }
+        files += removed.len();
         tokio::time::sleep(PAUSE).await;
     }
+    failure.map_or(Ok(files), Err)
 }
 
 /// Among the ids with this prefix, deletes files that have no row and are over a day old, and marks rows whose file is missing.
@@ -284,7 +327,7 @@ mod tests {
         }
         let files = ["aa1", "aa2", "aa5", "aa6", "aa5.0.part"];
         for id in files {
-            let mut file = folder.begin(id).await.unwrap();
+            let mut file = folder.begin(id, 0).await.unwrap();
             file.sync().await.unwrap();
             file.persist().await.unwrap();
         }
@@ -318,6 +361,35 @@ mod tests {
                 ("aa4".to_owned(), Some(at(30)))
             ]
         );
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_file_that_cannot_be_deleted_holds_up_no_other_and_raises_an_alert() {
+        let (config, storage, anna) = with_an_account("eider-stuck-files").await;
+        let path = config.data_directory.join("uploads");
+        let folder = Folder::new(path.clone());
+        for (id, expires_at) in [("aa1", 2), ("aa2", 3)] {
+            let upload = slot(anna, id, Timestamp(1), Timestamp(expires_at));
+            storage.upload_reserve(&upload, LIMITS).await.unwrap();
+            let stored = storage.upload_store(id, None, 9, Timestamp(1)).await;
+            assert!(stored.unwrap());
+        }
+        // Not even root can unlink a directory.
+        std::fs::create_dir_all(path.join("aa/aa1")).unwrap();
+        std::fs::write(path.join("aa/aa2"), "x").unwrap();
+
+        let (now, mut passes) = (Timestamp(9), 0);
+        for _ in 0..STUCK_PASSES {
+            let removed = remove_expired(&*storage, &folder, Some(now)).await;
+            assert!(matches!(&removed, Err(Error::Stuck { id, .. }) if id == "aa1"));
+            report_removal(removed, &mut passes);
+        }
+        assert!(!path.join("aa/aa2").exists());
+        assert_eq!(storage.upload_ended(now, 9).await.unwrap(), ["aa1"]);
+        let metrics = eider_base::metrics::Metrics::new().render();
+        assert!(metrics.contains("delete an expired upload"), "{metrics}");
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
     }

@@ -81,6 +81,8 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("session_records_set", "internal"),
     ("upload_get", "by URL: anyone who has it may download"),
     ("upload_store", "by URL, which only the uploader knows yet"),
+    ("upload_oldest", "administrators only"),
+    ("upload_evict", "administrators only"),
     ("upload_ended", "internal"),
     ("upload_unfinished", "internal"),
     ("upload_removed", "internal"),

@@ -203,6 +203,41 @@ pub async fn files_are_listed_and_expired(bench: &mut Bench) {
     assert_eq!(s.upload_ended(at_second(1), 9).await.unwrap(), ["a1"]);
 }
 
+pub async fn the_oldest_files_are_evicted(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, eve) = (account(s, "alice").await, account(s, "eve").await);
+    let avatar = Upload {
+        purpose: UploadPurpose::Profile,
+        ..file(alice, "avatar", 10, 0)
+    };
+    reserve_and_store(s, &avatar).await;
+    for (owner, id, second) in [
+        (alice, "a", 1),
+        (eve, "b", 2),
+        (alice, "c", 2),
+        (eve, "d", 3),
+    ] {
+        reserve_and_store(s, &file(owner, id, 10, second)).await;
+    }
+
+    let now = at_second(9);
+    for (bytes, files, until) in [
+        (0, 0, None),
+        (10, 1, Some(1)),
+        (11, 3, Some(2)),
+        (99, 4, Some(3)),
+    ] {
+        let oldest = s.upload_oldest(bytes, now).await.unwrap();
+        assert_eq!((oldest.files, oldest.bytes), (files, 10 * files));
+        assert_eq!(oldest.until, until.map(at_second));
+    }
+    assert_eq!(s.upload_evict(at_second(2), now).await.unwrap(), 3);
+    assert_eq!(s.upload_evict(at_second(2), now).await.unwrap(), 0);
+    let mut ended = s.upload_ended(now, 9).await.unwrap();
+    ended.sort();
+    assert_eq!(ended, ["a", "b", "c"]);
+}
+
 /// Whether each call leaves the file `alices` alone when `eve` makes it.
 pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 2] {
     let listed = s.upload_list(eve, None, at_second(0), 9).await.unwrap();
