@@ -1,6 +1,7 @@
 //! A backup file is written under a temporary name, so that a file with the final name is always complete.
 
 use std::fs::File;
+use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
@@ -34,6 +35,19 @@ pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
+/// Opens a file that has just been written, so that reads return what the disk has, and not the operating system's cache.
+///
+/// # Errors
+/// If the file cannot be opened or flushed.
+pub fn open_uncached(path: &Path) -> io::Result<File> {
+    let file = File::open(path)?;
+    file.sync_all()?;
+    // Some file systems refuse the advice.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
+    Ok(file)
+}
+
 /// A backup in progress. Dropping it before [`BackupFile::finish`] deletes the temporary file.
 #[derive(Debug)]
 pub struct BackupFile {
@@ -60,6 +74,12 @@ impl BackupFile {
     /// The temporary path to write to.
     pub fn path(&self) -> &Path {
         &self.part
+    }
+
+    /// Makes the next reads come from the disk. No connection may be open.
+    pub(crate) fn flush(&self) -> Result<(), Error> {
+        let flushed = open_uncached(&self.part).map(drop);
+        flushed.map_err(|e| Error::Other(e.to_string()))
     }
 
     /// Renames the file to its final name. The data and the name are durable when this returns.

@@ -19,7 +19,9 @@ use std::path::Path;
 use rusqlite::Connection;
 
 use crate::backup_file::{self, BackupFile};
+use crate::damage::check_all_read;
 use crate::postgres::archive_databases::snapshot::MovedRows;
+use crate::postgres::damage::{DAMAGE_KEY, count_rows};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::progress::Meter;
@@ -130,9 +132,11 @@ pub(crate) async fn to_file(
     let mut config = SqliteConfig::new(backup.path());
     // An incomplete backup is useless, so the file is flushed only once, at the end.
     config.synchronous = Synchronous::Off;
-    let mut file = Side::target(&Config::Sqlite(config)).await?;
+    let config = Config::Sqlite(config);
+    let counted = count_rows(source).await?;
+    let mut file = Side::target(&config).await?;
     // The rows are copied, and then counted on both sides.
-    let total = postgres_tables::row_total(source).await? + moved.row_total().await?;
+    let total = counted.iter().sum::<u64>() + moved.row_total().await?;
     let meter = Meter::new(progress, 3 * total);
     let report = |table: &str, rows: u64| meter.report(table, rows);
     for table in TABLES {
@@ -145,10 +149,16 @@ pub(crate) async fn to_file(
     }
     let sequences = postgres_tables::sequences(source).await?;
     file.set_sequences(sequences).await?;
-    let counts = file.counts(&meter).await?;
     file.close()?;
-    if counts != postgres_tables::counts(source, moved, &report).await? {
-        return Err(Error::Corrupt(
+    backup.flush()?;
+    let read_back = async { Side::source(&config).await?.counts(&meter).await };
+    let counts = read_back
+        .await
+        .map_err(|e| Error::Other(format!("the backup cannot be read back: {e}")))?;
+    let read = postgres_tables::counts(source, moved, &report).await?;
+    check_all_read(&read, &counted)?;
+    if counts != read {
+        return Err(Error::Other(
             "the backup differs from the source database".into(),
         ));
     }
@@ -322,13 +332,14 @@ impl Side {
         }
     }
 
-    async fn row_total(&mut self) -> Result<u64, Error> {
-        match self {
-            Side::Sqlite(side) => blocking(side, sqlite_tables::row_total).await,
-            Side::Postgres(pooled, moved) => {
-                Ok(postgres_tables::row_total(pooled).await? + moved.row_total().await?)
-            }
-        }
+    /// The engine's own count of each table, and the number of rows in all databases.
+    async fn count_rows(&mut self) -> Result<(Vec<u64>, u64), Error> {
+        let (counted, moved) = match self {
+            Side::Sqlite(side) => (blocking(side, sqlite_tables::count_rows).await?, 0),
+            Side::Postgres(pooled, moved) => (count_rows(pooled).await?, moved.row_total().await?),
+        };
+        let total = counted.iter().sum::<u64>() + moved;
+        Ok((counted, total))
     }
 
     async fn counts(&mut self, meter: &Meter<'_>) -> Result<Vec<TableCount>, Error> {
@@ -353,9 +364,10 @@ impl Side {
         self.write(&TABLES[0], vec![mark_row(mark)]).await
     }
 
-    /// Runs the statements in `final_statements` and removes the unfinished-copy mark, in one transaction.
+    /// Runs the statements in `final_statements` and removes the unfinished-copy mark and the source's record of damage, in one
+    /// transaction.
     async fn finish_copy(&mut self, final_statements: &[String]) -> Result<(), Error> {
-        let unmark = format!("DELETE FROM meta WHERE key = '{UNFINISHED_KEY}'");
+        let unmark = format!("DELETE FROM meta WHERE key IN ('{UNFINISHED_KEY}', '{DAMAGE_KEY}')");
         let statements: Vec<_> = final_statements.iter().cloned().chain([unmark]).collect();
         self.transaction(statements).await
     }
@@ -477,11 +489,13 @@ async fn run(
     // Postpones the secondary indexes until `end_bulk_load`.
     target.begin_bulk_load().await?;
     // The rows are copied, and then counted in the target.
-    let meter = Meter::new(progress, 2 * source.row_total().await?);
+    let (counted, total) = source.count_rows().await?;
+    let meter = Meter::new(progress, 2 * total);
     let (mut left_out, mut source_counts) = (LeftOut::default(), Vec::new());
     for table in TABLES {
         source_counts.push(copy_table(source, target, table, &mut left_out, &meter).await?);
     }
+    check_all_read(&source_counts, &counted)?;
     target.end_bulk_load().await?;
     let sequences = source.sequences().await?;
     target.set_sequences(sequences).await?;

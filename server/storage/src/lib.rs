@@ -24,6 +24,7 @@ mod commit_outcomes;
 mod config;
 mod conversations;
 mod copy;
+mod damage;
 mod device_passwords;
 pub mod disk;
 mod dsn;
@@ -88,7 +89,7 @@ pub use archive::{
     RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
 };
 pub use audit::{Audit, AuditEntry};
-pub use backup_file::BackupFile;
+pub use backup_file::{BackupFile, open_uncached};
 pub use captchas::Captchas;
 pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
@@ -145,6 +146,7 @@ pub use roster::{
 };
 pub use sessions::{SavedSession, SavedSessions, SessionRecord};
 pub use sqlite::reserve::release_disk_reserve;
+pub use sqlite::salvage::salvage;
 pub use stored_hosts::{
     HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };

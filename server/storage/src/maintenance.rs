@@ -181,6 +181,16 @@ pub trait Maintenance {
     async fn backup(&self, target: &Path, progress: Progress<'_>)
     -> Result<Vec<TableCount>, Error>;
 
+    /// Reads all data as a backup does, without writing one, and returns the row counts. Success removes the record of damage.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`] if the database is damaged.
+    async fn verify(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error>;
+
+    /// The first damage that any work has met since the last successful [`Maintenance::verify`]. A server calls this regularly,
+    /// which also shares what it has met with the other members.
+    async fn damage(&self) -> Result<Option<String>, Error>;
+
     /// Counts and checksums of all tables, comparable between engines.
     async fn counts(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error>;
 

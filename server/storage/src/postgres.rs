@@ -13,6 +13,7 @@ mod archive_search;
 mod clients;
 pub(crate) mod connection;
 mod conversations;
+pub(crate) mod damage;
 mod describe;
 mod erasures;
 mod failover;

@@ -7,6 +7,7 @@ mod archive_commit;
 mod archive_query;
 mod clients;
 mod conversations;
+mod damage;
 mod erasures;
 mod free_space;
 mod hooks;
@@ -26,6 +27,7 @@ mod resend_keys;
 pub(crate) mod reserve;
 mod rooms;
 mod roster;
+pub(crate) mod salvage;
 mod search_steps;
 mod sessions;
 mod sql;
@@ -45,6 +47,7 @@ use rusqlite::config::DbConfig;
 
 use crate::commit_outcomes::CommitOutcomes;
 use crate::{Error, SqliteConfig, Synchronous};
+use damage::DamageRecord;
 use worker::{Outcome, Readers, Writer};
 
 pub(crate) struct Sqlite {
@@ -57,6 +60,7 @@ pub(crate) struct Sqlite {
     /// The outcomes of archive commits whose callers have timed out, by ticket.
     outcomes: Arc<Mutex<CommitOutcomes>>,
     next_ticket: AtomicU64,
+    damage: Arc<DamageRecord>,
 }
 
 impl Sqlite {
@@ -65,17 +69,23 @@ impl Sqlite {
         tokio::task::spawn_blocking(move || {
             let mut writing = connect(&config, ConnectionPurpose::Write)?;
             migrate::run(&mut writing)?;
+            let damage = Arc::new(DamageRecord::of(&config.path));
             let readers = |count: usize, connection_use| {
                 let reading = (0..count.max(1)).map(|_| connect(&config, connection_use));
-                Readers::start(reading.collect::<Result<_, _>>()?, config.deadline)
+                Readers::start(
+                    reading.collect::<Result<_, _>>()?,
+                    config.deadline,
+                    damage.clone(),
+                )
             };
             Ok(Sqlite {
-                writer: Writer::start(writing, config.deadline)?,
+                writer: Writer::start(writing, config.deadline, damage.clone())?,
                 login: readers(config.login_readers, ConnectionPurpose::Login)?,
                 archive: readers(config.archive_readers, ConnectionPurpose::Archive)?,
                 config,
                 outcomes: Arc::default(),
                 next_ticket: AtomicU64::new(1),
+                damage,
             })
         })
         .await
@@ -137,6 +147,10 @@ pub(crate) fn connect(
     config: &SqliteConfig,
     connection_use: ConnectionPurpose,
 ) -> Result<Connection, Error> {
+    if !config.path.exists() {
+        // A record of damage is about the file that had this name before.
+        drop(DamageRecord::of(&config.path).remove());
+    }
     let connection = Connection::open(&config.path).map_err(open_error)?;
     connection.busy_timeout(config.deadline).map_err(error)?;
     connection.set_prepared_statement_cache_capacity(256);

@@ -62,6 +62,8 @@ pub(crate) struct Setup {
     membership: Option<Membership>,
     /// The login timeout if the URL names only one server.
     pub(super) login_timeout: Duration,
+    /// Shared by the clones, and so by all pools of one database.
+    pub(super) damage: Arc<crate::damage::NoticedDamage>,
 }
 
 impl Setup {
@@ -111,6 +113,7 @@ impl Setup {
             needs_primary,
             membership: None,
             login_timeout: config.deadline,
+            damage: Arc::default(),
         })
     }
 

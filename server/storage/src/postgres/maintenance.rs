@@ -9,11 +9,13 @@ use sqlx::AssertSqlSafe;
 use super::accounts::remove_step;
 use super::archive_databases::MOVER_CONNECTIONS;
 use super::archive_databases::snapshot::MovedRows;
+use super::damage::{REPAIR, count_rows};
 use super::describe::{describe, pooler_finding};
 use super::pool::PooledConnection;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
 use super::{Postgres, get, lock, members, migrate, partitions, scalar, tables};
+use crate::damage::{self, check_all_read};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
     AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState,
@@ -122,6 +124,9 @@ impl Maintenance for Postgres {
                          run `eider archive-db drain`; if the messages are lost for good, run `eider archive-db accept-loss`".into(),
             }));
         }
+        if let Some(reason) = self.recorded_damage().await? {
+            description.findings.push(damage::finding(&reason, REPAIR));
+        }
         Ok(description)
     }
 
@@ -199,7 +204,19 @@ impl Maintenance for Postgres {
     ) -> Result<Vec<TableCount>, Error> {
         let (mut pooled, mut moved) = self.begin_full_snapshot().await?;
         let result = crate::copy::to_file(&mut pooled, &mut moved, target, progress).await;
-        pooled.end(result).await
+        self.end_full_snapshot(pooled, moved, result).await
+    }
+
+    async fn verify(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
+        let (mut pooled, mut moved) = self.begin_full_snapshot().await?;
+        let result = read_all(&mut pooled, &mut moved, progress).await;
+        let counts = self.end_full_snapshot(pooled, moved, result).await?;
+        self.remove_damage_record().await?;
+        Ok(counts)
+    }
+
+    async fn damage(&self) -> Result<Option<String>, Error> {
+        self.recorded_damage().await
     }
 
     async fn counts(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
@@ -209,6 +226,8 @@ impl Maintenance for Postgres {
     }
 
     async fn close(&self) {
+        // A command has no other occasion.
+        let _ = self.store_damage().await;
         self.writer.close().await;
         self.databases.close().await;
         for pool in [&self.login, &self.archive, &self.console]
@@ -218,6 +237,18 @@ impl Maintenance for Postgres {
             pool.close().await;
         }
     }
+}
+
+/// Reads all rows of a snapshot, and fails if any are missing.
+async fn read_all(
+    pooled: &mut PooledConnection,
+    moved: &mut MovedRows,
+    progress: Progress<'_>,
+) -> Result<Vec<TableCount>, Error> {
+    let counted = count_rows(pooled).await?;
+    let read = tables::counts(pooled, moved, progress).await?;
+    check_all_read(&read, &counted)?;
+    Ok(read)
 }
 
 /// Deletes a batch of obsolete rows, and returns their number: old resend keys (by which a resent message is recognised), the

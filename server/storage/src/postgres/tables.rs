@@ -319,19 +319,6 @@ pub(crate) async fn set_sequences(
         .map(drop)
 }
 
-pub(crate) async fn row_total(pooled: &mut PooledConnection) -> Result<u64, Error> {
-    let mut total = 0;
-    for table in TABLES {
-        let existing = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table.name);
-        if scalar::<bool>(pooled.optional(existing).await?)? == Some(true) {
-            let sql = format!("SELECT count(*) FROM {}", table.name);
-            let row = pooled.optional(sqlx::query(AssertSqlSafe(sql))).await?;
-            total += scalar::<i64>(row)?.unwrap_or(0).unsigned_abs();
-        }
-    }
-    Ok(total)
-}
-
 /// The row count and checksum of each table. They include the rows that have `moved` to archive databases.
 pub(crate) async fn counts(
     pooled: &mut PooledConnection,

@@ -212,9 +212,13 @@ impl Task {
         loop {
             let failure = match self.attempt(batch, ticket, deadline).await {
                 Attempt::Done(positions) => return Ok(positions),
-                Attempt::Failed(failure) => return Err(failure.into()),
+                Attempt::Failed(failure) => {
+                    self.setup.damage.notice(&failure);
+                    return Err(failure.into());
+                }
                 Attempt::Retry(failure) => failure,
             };
+            self.setup.damage.notice(&failure);
             self.disconnect();
             // `Fenced` means that the cluster has declared this member's process dead. That is final, so a retry cannot succeed.
             let is_fenced = failure == Error::Fenced;

@@ -7,9 +7,11 @@ use async_trait::async_trait;
 use rusqlite::{Connection, OpenFlags, params};
 
 use super::accounts::remove_step;
+use super::damage::{REPAIR, check_integrity};
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, error, execute, free_space, migrate, optional, reserve, tables};
 use crate::backup_file::BackupFile;
+use crate::damage;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
 use crate::{
@@ -86,7 +88,7 @@ impl Maintenance for Sqlite {
         let connections_wanted = self.login.count + self.archive.count + 1;
         // Read the writer connection's settings, because only it commits.
         let (journal, synchronous) = self.write(settings).await?;
-        self.read(move |connection| {
+        let described = self.read(move |connection| {
             describe(
                 connection,
                 &path,
@@ -95,8 +97,12 @@ impl Maintenance for Sqlite {
                 connections_wanted,
                 latency_us,
             )
-        })
-        .await
+        });
+        let mut description = described.await?;
+        if let Some(reason) = self.damage.reason() {
+            description.findings.push(damage::finding(&reason, REPAIR));
+        }
+        Ok(description)
     }
 
     async fn obstacle(&self) -> Result<Option<Obstacle>, Error> {
@@ -187,7 +193,29 @@ impl Maintenance for Sqlite {
         progress: Progress<'_>,
     ) -> Result<Vec<TableCount>, Error> {
         let (path, target) = (self.config.path.clone(), target.to_owned());
-        blocking(progress, move |progress| backup(&path, &target, progress)).await
+        let written = blocking(progress, move |progress| {
+            backup(&path, &target, progress).map_err(|failure| blame(&path, failure))
+        });
+        written
+            .await
+            .inspect_err(|failure| self.damage.notice(failure))
+    }
+
+    async fn verify(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
+        let path = self.config.path.clone();
+        let read = blocking(progress, move |progress| {
+            check_integrity(&open_to_read(&path)?)?;
+            counts_of(&path, progress)
+        });
+        let counts = read
+            .await
+            .inspect_err(|failure| self.damage.notice(failure))?;
+        self.damage.remove()?;
+        Ok(counts)
+    }
+
+    async fn damage(&self) -> Result<Option<String>, Error> {
+        Ok(self.damage.reason())
     }
 
     async fn counts(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
@@ -291,7 +319,7 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
         .execute_batch("BEGIN; SELECT count(*) FROM meta")
         .map_err(error)?;
     // For the progress, count four equal phases: the copy, the integrity check, and the checksums of both files.
-    let rows = tables::row_total(&source)?;
+    let rows: u64 = tables::count_rows(&source)?.iter().sum();
     let meter = Meter::new(progress, 4 * rows);
     let mut copy = Connection::open(file.path()).map_err(error)?;
     {
@@ -315,15 +343,9 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     // The copy has inherited WAL mode. Turn it off, so that the backup is a single file.
     copy.execute_batch("PRAGMA journal_mode = DELETE")
         .map_err(error)?;
-    let intact: String = copy
-        .pragma_query_value(None, "integrity_check", |row| row.get(0))
-        .map_err(error)?;
-    if intact != "ok" {
-        return Err(Error::Corrupt(format!(
-            "the backup failed its integrity check: {intact}"
-        )));
-    }
     drop(copy);
+    file.flush()?;
+    check_integrity(&open_to_read(file.path())?)?;
     meter.report("integrity check", rows);
     let report = |table: &str, rows: u64| meter.report(table, rows);
     let written = counts_of(file.path(), &report)?;
@@ -335,6 +357,17 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     }
     file.finish()?;
     Ok(written)
+}
+
+/// A backup that turns out damaged may be the fault of the target's disk, which must not count as damage of the database.
+fn blame(database: &Path, failure: Error) -> Error {
+    let Error::Corrupt(problem) = failure else {
+        return failure;
+    };
+    match open_to_read(database).and_then(|source| check_integrity(&source)) {
+        Ok(()) => Error::Other(format!("the backup cannot be read back: {problem}")),
+        Err(damage) => damage,
+    }
 }
 
 /// A second connection to the file, which only reads.

@@ -167,22 +167,18 @@ pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result
     Ok(())
 }
 
-/// The number of rows in all tables, including those that still wait in a log table.
-pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
-    let mut total = 0;
+/// The number of rows in each of [`TABLES`] without its log. SQLite counts them in an index if there is one.
+pub(crate) fn count_rows(connection: &Connection) -> Result<Vec<u64>, Error> {
+    let mut counts = Vec::new();
     for table in TABLES {
-        let exists = connection.table_exists(None, table.name).map_err(error)?;
-        let main_table = exists.then_some(table.name);
-        for name in main_table
-            .into_iter()
-            .chain(log_of(connection, table.name)?)
-        {
-            let sql = format!("SELECT count(*) FROM {name}");
-            let rows: Option<i64> = optional(connection, &sql, [], |row| row.get(0))?;
-            total += rows.unwrap_or(0).unsigned_abs();
+        let mut rows: Option<i64> = None;
+        if connection.table_exists(None, table.name).map_err(error)? {
+            let sql = format!("SELECT count(*) FROM {}", table.name);
+            rows = optional(connection, &sql, [], |row| row.get(0))?;
         }
+        counts.push(rows.unwrap_or(0).unsigned_abs());
     }
-    Ok(total)
+    Ok(counts)
 }
 
 /// Each table's row count and checksum. The checksum is a sum of row digests, so it does not depend on their order.

@@ -13,6 +13,7 @@ use rusqlite::{Connection, ErrorCode};
 use tokio::sync::oneshot;
 
 use super::archive_commit::{WORDS_STEP_TEXTS, index_words};
+use super::damage::DamageRecord;
 use super::error;
 use crate::heads::Heads;
 use crate::turn_time::TurnTime;
@@ -134,6 +135,7 @@ struct Threads<J> {
     deadline: Duration,
     /// The number of queued jobs that no thread has taken yet.
     waiting: Arc<AtomicU32>,
+    damage: Arc<DamageRecord>,
 }
 
 impl<J> Threads<J> {
@@ -174,18 +176,23 @@ fn spawn(name: &str, body: impl FnOnce() + Send + 'static) -> Result<JoinHandle<
 pub(crate) struct Writer(Threads<Box<dyn Write>>);
 
 impl Writer {
-    pub(crate) fn start(connection: Connection, deadline: Duration) -> Result<Writer, Error> {
+    pub(crate) fn start(
+        connection: Connection,
+        deadline: Duration,
+        damage: Arc<DamageRecord>,
+    ) -> Result<Writer, Error> {
         let (sender, receiver) = sync_channel(QUEUE_CALLS_MAX);
         let waiting = Arc::new(AtomicU32::new(0));
-        let counter = waiting.clone();
+        let (counter, record) = (waiting.clone(), damage.clone());
         let thread = spawn("sqlite-writer", move || {
-            write_loop(&connection, &receiver, &counter)
+            write_loop(&connection, &receiver, &counter, &record)
         })?;
         Ok(Writer(Threads {
             sender: Mutex::new(Some(sender)),
             threads: Mutex::new(vec![thread]),
             deadline,
             waiting,
+            damage,
         }))
     }
 
@@ -196,6 +203,10 @@ impl Writer {
         F: FnOnce(&Connection, &mut WriterState) -> Result<T, Error> + Send + 'static,
         D: FnOnce(Result<T, Error>) + Send + 'static,
     {
+        let damage = self.0.damage.clone();
+        let done = move |result: Result<T, Error>| {
+            done(result.inspect_err(|failure| damage.notice(failure)));
+        };
         self.0.send(Box::new(WriteJob {
             stage,
             work: Some(work),
@@ -246,13 +257,18 @@ pub(crate) fn cancel_write(stage: &StageCell) -> Error {
     Error::Unavailable("the database is busy".into())
 }
 
-fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, waiting: &AtomicU32) {
+fn write_loop(
+    connection: &Connection,
+    receiver: &Receiver<Box<dyn Write>>,
+    waiting: &AtomicU32,
+    damage: &DamageRecord,
+) {
     let mut state = WriterState {
         // An earlier process may have left texts unindexed.
         unindexed: WORDS_STEP_TEXTS,
         ..WriterState::default()
     };
-    while let Some(first) = next_write(connection, &mut state, receiver) {
+    while let Some(first) = next_write(connection, &mut state, receiver, damage) {
         let mut group = vec![first];
         while group.len() < GROUP_WRITES_MAX
             && let Ok(next) = receiver.try_recv()
@@ -288,12 +304,14 @@ fn next_write(
     connection: &Connection,
     state: &mut WriterState,
     receiver: &Receiver<Box<dyn Write>>,
+    damage: &DamageRecord,
 ) -> Option<Box<dyn Write>> {
     let mut should_index = state.unindexed >= WORDS_STEP_TEXTS;
     loop {
         if should_index {
             let indexed = index_words(connection);
             if let Err(failure) = &indexed {
+                damage.notice(failure);
                 tracing::warn!(%failure, "cannot update the full-text index; searches are slower until it has caught up");
             }
             // If more texts may be waiting, another step is due. After a failure, indexing is retried when more texts arrive.
@@ -386,6 +404,7 @@ impl Readers {
     pub(crate) fn start(
         connections: Vec<Connection>,
         deadline: Duration,
+        damage: Arc<DamageRecord>,
     ) -> Result<Readers, Error> {
         let (sender, receiver) = sync_channel::<ReadJob>(QUEUE_CALLS_MAX);
         let receiver = Arc::new(Mutex::new(receiver));
@@ -415,6 +434,7 @@ impl Readers {
             threads: Mutex::new(threads),
             deadline,
             waiting,
+            damage,
         };
         Ok(Readers {
             threads,
@@ -438,12 +458,13 @@ impl Readers {
         let (answer, answered) = oneshot::channel();
         let deadline = self.threads.deadline;
         let turn_time = self.turn_time.clone();
+        let damage = self.threads.damage.clone();
         self.threads.send(Box::new(move |connection| {
             if !answer.is_closed() {
                 let began = std::time::Instant::now();
                 let result = interruptible(connection, deadline, work);
                 turn_time.record(began.elapsed());
-                drop(answer.send(result));
+                drop(answer.send(result.inspect_err(|failure| damage.notice(failure))));
             }
         }))?;
         match tokio::time::timeout(deadline, answered).await {

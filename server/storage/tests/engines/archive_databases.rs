@@ -15,6 +15,7 @@
 //! An archive database has blocks, unless `create_with_rows` has named it.
 
 mod blocks;
+mod damaged_pages;
 mod equal_answers;
 mod health;
 mod restores;

@@ -2,6 +2,7 @@
 //! database has registered for its name, so that a wrong URL cannot mix up archives.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,6 +32,11 @@ const WRONG_DATABASE: &str = "its dsn leads to a database that belongs to anothe
 /// that they have no history.
 pub(super) fn unusable(name: &str, why: &str) -> Error {
     Error::Unavailable(format!("archive database {name}: {why}"))
+}
+
+/// The error for damage of an archive database that is not confined to a known block.
+pub(super) fn damaged(name: &str, why: &str) -> Error {
+    Error::Corrupt(format!("archive database {name}: {why}"))
 }
 
 pub(super) fn reason(error: Error) -> String {
@@ -134,6 +140,8 @@ pub(super) struct Database {
     pub mover: Arc<Pool>,
     /// The state of this server's claim: its right to change the database, which a clone of the main database must not get.
     pub claim: Mutex<Claim>,
+    /// The number of clients' reads that have failed since one succeeded.
+    pub failed_reads: AtomicU32,
     /// Why the last check failed.
     failure: Mutex<Option<String>>,
     damage: DamageLog,
@@ -161,6 +169,7 @@ impl Database {
             ),
             mover: Pool::new("mover", mover_setup, MOVER_CONNECTIONS, config.deadline),
             claim: Mutex::default(),
+            failed_reads: AtomicU32::new(0),
             failure: Mutex::default(),
             damage: DamageLog {
                 database: name.to_owned(),

@@ -2,19 +2,26 @@
 //!
 //! The work is either a client's read, or done by the mover.
 
+use std::sync::atomic::Ordering;
+
 use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 use tokio::time::Instant;
 
-use super::database::{Database, LACKS_MESSAGES, reason, unusable};
+use super::database::{Database, LACKS_MESSAGES, damaged, reason, unusable};
 use super::placement::Placement;
 use super::{ArchiveDatabases, MOVER_CONNECTIONS};
 use crate::postgres::describe::describe;
 use crate::postgres::{NOW_US, get, scalar};
-use crate::{Description, Error};
+use crate::{AccountId, Description, Error};
 
 /// How long the other members report the mover's failure after it was last stored.
 const SHARED_FAILURE_US: i64 = 10_000_000;
+/// A timeout may be due to one slow query, so it is the database's problem only after this many failed reads in a row.
+const FAILED_READS_MIN: u32 = 3;
+/// Puts the owner `$1` first in the mover's queue.
+const EXAMINE_FIRST: &str =
+    "UPDATE archive_placement SET due_at = -1 WHERE owner = $1 AND database IS NOT NULL";
 
 impl Database {
     /// Why the database must not receive new rows, if there is a reason.
@@ -58,7 +65,10 @@ impl ArchiveDatabases {
             Ok(unfitness) => return unfitness,
             Err(error) => return Some(reason(error)),
         }
-        if let Some(error) = database.reads.recent_failure() {
+        let keeps_failing = database.failed_reads.load(Ordering::Relaxed) >= FAILED_READS_MIN;
+        if let Some(error) = database.reads.recent_failure()
+            && (keeps_failing || !error.is_transient())
+        {
             return Some(format!("reading from it fails: {}", reason(error)));
         }
         let own = database.mover.recent_failure().map(reason);
@@ -68,16 +78,51 @@ impl ArchiveDatabases {
         Some(format!("moving messages to it fails: {failure}"))
     }
 
-    /// If a read has found that the database lacks messages of an account or room, puts that archive first in the mover's queue
-    /// (`due_at = -1`). The mover then reports the loss.
+    /// The damage that the connections to these databases have met since the last call.
+    pub(in crate::postgres) fn take_damage(&self) -> Vec<Error> {
+        let mut errors = Vec::new();
+        for database in self.all.lock().iter() {
+            let noticed = database.reads.setup.damage.take();
+            errors.extend(noticed.map(|why| damaged(&database.name, &why)));
+        }
+        errors
+    }
+
+    /// Makes the mover compare an owner's copy with its placement, without the cached checksum.
+    pub(in crate::postgres) async fn examine_copy(&self, owner: AccountId) -> Result<(), Error> {
+        let placement = Placement::of(&mut self.main().await?, owner).await?;
+        let Some(placement) = placement else {
+            return Ok(());
+        };
+        let database = self.named(&placement.current.name)?;
+        let mut archive = database.for_mover(&placement.current.id).await?;
+        let sql = "UPDATE archive_copy SET checksum = 0, checked_after = 0, checked_up_to = 0 WHERE owner = $1";
+        archive.write(sqlx::query(sql).bind(owner.0)).await?;
+        self.run_on_main(sqlx::query(EXAMINE_FIRST).bind(owner.0))
+            .await
+            .map(drop)
+    }
+
+    pub(super) fn note_successful_read(&self, placement: &Placement) {
+        if let Ok(database) = self.named(&placement.current.name) {
+            database.failed_reads.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// Counts the failure. If the database lacks messages of an account or room, the mover examines that archive, and reports
+    /// the loss.
     pub(super) async fn note_failed_read(&self, placement: &Placement, error: &Error) {
+        if let Ok(database) = self.named(&placement.current.name) {
+            database.failed_reads.fetch_add(1, Ordering::Relaxed);
+        }
         if !placement.is_missing
             && *error == unusable(&placement.current.name, LACKS_MESSAGES)
             && let Ok(mut main) = self.login.acquire().await
         {
-            let sql = "UPDATE archive_placement SET due_at = -1 WHERE owner = $1 AND database IS NOT NULL";
             // The next read tries again.
-            let _ = main.write(sqlx::query(sql).bind(placement.owner.0)).await;
+            let _ = main
+                .write(sqlx::query(EXAMINE_FIRST).bind(placement.owner.0))
+                .await;
         }
     }
 

@@ -103,7 +103,10 @@ impl Postgres {
                 };
             }
             match self.read_moved(read, &placement).await {
-                Ok(moved) => return Ok(read.join(moved, recent)),
+                Ok(moved) => {
+                    self.databases.note_successful_read(&placement);
+                    return Ok(read.join(moved, recent));
+                }
                 Err(error) => {
                     // If moved rows are missing, this has the mover examine the owner and report the loss.
                     self.databases.note_failed_read(&placement, &error).await;

@@ -12,18 +12,41 @@
 use std::collections::HashMap;
 
 use super::blocks::damage::DamageLog;
-use super::database::{NOT_CONFIGURED, identify, settings, unusable};
+use super::copy_state::checksum;
+use super::database::{LACKS_MESSAGES, NOT_CONFIGURED, damaged, identify, settings, unusable};
 use super::formats::ArchiveConnection;
 use super::placement::Placement;
 use super::rows::{self, Row, key};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, get, tables};
 use crate::tables::{BATCH_BYTES, BATCH_ROWS, Cell, Table, row_bytes};
-use crate::{Direction, Error, PostgresConfig};
+use crate::{AccountId, Direction, Error, PostgresConfig};
 
-/// An open snapshot of each archive database that has moved rows, by its name.
+/// An open snapshot of each archive database that has moved rows.
 #[derive(Default)]
-pub(crate) struct MovedRows(HashMap<String, ArchiveConnection>);
+pub(crate) struct MovedRows {
+    archives: HashMap<String, ArchiveConnection>,
+    /// What has been read of each owner. The checksum that a copy caches does not change when a disk loses rows.
+    tallies: HashMap<i64, Tally>,
+    /// The owner whose copy has turned out to lack rows.
+    incomplete: Option<AccountId>,
+}
+
+/// The checksum of the moved rows that were read, up to a position.
+#[derive(Default)]
+struct Tally {
+    up_to: i64,
+    checksum: i64,
+}
+
+impl Tally {
+    /// Adds ascending rows, except those that were read before.
+    fn add(&mut self, rows: &[Row]) {
+        let (positions, up_to) = (rows.iter().map(|row| key(row).1), self.up_to);
+        self.checksum += checksum(positions.filter(|pos| *pos > up_to));
+        self.up_to = rows.last().map_or(up_to, |row| key(row).1.max(up_to));
+    }
+}
 
 /// Connects to an archive database and begins a snapshot. Fails unless the database has this `id`, which detects a wrong URL.
 async fn begin(
@@ -67,15 +90,20 @@ impl MovedRows {
             };
             let archive = begin(settings(config, url), &id, damage).await;
             let archive = archive.map_err(|error| unusable(&name, &error.to_string()))?;
-            moved.0.insert(name, archive);
+            moved.archives.insert(name, archive);
         }
         Ok(moved)
+    }
+
+    /// Ends the snapshots, and returns the owner whose copy lacks rows, if a read has failed for that reason.
+    pub(crate) fn into_incomplete_owner(self) -> Option<AccountId> {
+        self.incomplete
     }
 
     /// The number of rows in the archive databases, as an estimate for progress reports.
     pub(crate) async fn row_total(&mut self) -> Result<u64, Error> {
         let mut total = 0;
-        for archive in self.0.values_mut() {
+        for archive in self.archives.values_mut() {
             total += archive.copies().row_total().await?.unsigned_abs();
         }
         Ok(total)
@@ -89,7 +117,7 @@ impl MovedRows {
         after: Option<&[Cell]>,
     ) -> Result<Vec<Vec<Cell>>, Error> {
         let mut rows = tables::batch(main, table, after).await?;
-        if self.0.is_empty() || !matches!(table.name, "archive" | "archive_words") {
+        if self.archives.is_empty() || !matches!(table.name, "archive" | "archive_words") {
             return Ok(rows);
         }
         // Merge in the moved rows. A key is (owner, position), where a block's position is its `after_pos`. The batch may include
@@ -104,7 +132,7 @@ impl MovedRows {
                 break;
             };
             cursor = cursor.max((placement.owner.0, -1));
-            let moved = self.read(main, table, &placement, cursor.1).await?;
+            let moved = self.read_checked(main, table, &placement, cursor.1).await?;
             // Continue after the last row, or with the next owner if this one has no more.
             cursor = moved.last().map_or((cursor.0 + 1, -1), |row| key(row));
             count += moved.len();
@@ -122,6 +150,36 @@ impl MovedRows {
         Ok(rows)
     }
 
+    /// Like `read`. After an owner's last row, it fails unless the rows that were read are those that the placement expects.
+    async fn read_checked(
+        &mut self,
+        main: &mut PooledConnection,
+        table: &Table,
+        placement: &Placement,
+        after: i64,
+    ) -> Result<Vec<Row>, Error> {
+        let (owner, name) = (placement.owner, &placement.current.name);
+        let rows = match self.read(main, table, placement, after).await {
+            Ok(rows) => rows,
+            Err(Error::Corrupt(why)) => return Err(damaged(name, &why)),
+            Err(error) => {
+                if error == unusable(name, LACKS_MESSAGES) {
+                    self.incomplete = Some(owner);
+                }
+                return Err(error);
+            }
+        };
+        if table.name == "archive" {
+            let tally = self.tallies.entry(owner.0).or_default();
+            tally.add(&rows);
+            if rows.is_empty() && placement.checksum.is_some_and(|sum| sum != tally.checksum) {
+                self.incomplete = Some(owner);
+                return Err(damaged(name, "it has lost messages that were moved to it"));
+            }
+        }
+        Ok(rows)
+    }
+
     /// Reads an owner's next moved rows after the position `after`, with pending amendments applied in memory. For the table
     /// `archive_words`, reads the blocks of the search index instead, and omits the hashes of those that may be outdated.
     async fn read(
@@ -133,7 +191,7 @@ impl MovedRows {
     ) -> Result<Vec<Row>, Error> {
         let (owner, name) = (placement.owner, &placement.current.name);
         let archive = self
-            .0
+            .archives
             .get_mut(name)
             .ok_or_else(|| unusable(name, NOT_CONFIGURED))?;
         // Amendments are numbered per owner. Some are pending if the copy's last number differs from the placement's.

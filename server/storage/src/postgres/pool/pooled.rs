@@ -106,6 +106,7 @@ impl PooledConnection {
             Err(reason) => Error::Unavailable(reason.into()),
         };
         self.pool.record_failure(&failure);
+        self.pool.setup.damage.notice(&failure);
         Err(failure)
     }
 

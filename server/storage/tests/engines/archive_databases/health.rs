@@ -114,3 +114,23 @@ async fn a_drain_keeps_what_cannot_be_read_back_and_a_read_reveals_a_loss() {
         assert_eq!((status.moving, status.waiting), (moving, 3 - moving));
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_repeated_timeouts_make_a_database_unusable() {
+    let twins = Twins::start().await;
+    twins.create_with_rows("a").await;
+    twins.move_old_rows().await;
+    // Each page now ends with the error of a statement timeout.
+    let time_out = "DO $$ BEGIN EXECUTE (SELECT format(
+        'CREATE OR REPLACE FUNCTION archive_scan(%s) RETURNS %s LANGUAGE plpgsql AS %L', pg_get_function_arguments(oid),
+        pg_get_function_result(oid), 'BEGIN RAISE query_canceled; END') FROM pg_proc WHERE proname = 'archive_scan'); END $$";
+    twins.server.sql("a", time_out).unwrap();
+    let (all, oldest) = (ArchiveFilter::default(), page(Direction::Forward, 1));
+    let storage = &twins.postgres.storage;
+    for is_reported in [false, false, true] {
+        let read = storage.archive_query(twins.postgres.owners[0], &all, &oldest);
+        assert!(read.await.unwrap_err().is_transient());
+        let problem = problem(&twins).await;
+        assert_eq!(!problem.is_empty(), is_reported, "{problem}");
+    }
+}

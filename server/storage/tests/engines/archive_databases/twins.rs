@@ -54,7 +54,7 @@ pub struct Side {
 impl Side {
     /// Creates the accounts and their history. Months alternate between compact rows, which contain their stanza, and rows that
     /// refer to a shared message.
-    async fn filled(config: &Config) -> Side {
+    pub async fn filled(config: &Config) -> Side {
         let storage = eider_storage::open(config).await.unwrap();
         let mut owners = Vec::new();
         for name in ["busy", "quiet", "absent"] {

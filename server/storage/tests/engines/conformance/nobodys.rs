@@ -170,5 +170,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("archive_forget_paid", "internal"),
     ("account_ids", "internal"),
     ("backup", "administrators only"),
+    ("verify", "administrators only"),
+    ("damage", "internal"),
     ("counts", "administrators only"),
 ];
