@@ -166,6 +166,8 @@ in
         }
       ];
     };
+    # With a threshold, the server expects backups even if the timer never fires.
+    services.eider.settings = mkIf options.backup.enable { alerts.thresholds.backup-overdue = lib.mkDefault 129600; };
     system.checks = lib.optional (options.checkConfig && canRunProgram) check;
     systemd.packages = [ options.package ];
     systemd.services.eider = {

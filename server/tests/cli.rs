@@ -5,6 +5,8 @@
 
 #[path = "cli/backup.rs"]
 mod backup;
+#[path = "cli/damage.rs"]
+mod damage;
 #[path = "../../tests/src/harness/directory.rs"]
 mod directory;
 #[path = "../../tests/src/harness/environment.rs"]

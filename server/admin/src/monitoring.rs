@@ -1,4 +1,5 @@
 //! Alerts, and the metrics that administrators see.
 
 pub mod alerts;
+pub mod backups;
 pub mod metrics;

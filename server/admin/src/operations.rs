@@ -86,6 +86,7 @@ pub mod groups;
 pub mod hooks;
 pub mod hosts;
 pub mod import;
+pub mod integrity;
 pub mod invitations;
 pub mod mechanisms;
 pub mod messages;
@@ -153,6 +154,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         hosts::OPERATIONS,
         hooks::OPERATIONS,
         import::OPERATIONS,
+        integrity::OPERATIONS,
         invitations::OPERATIONS,
         mechanisms::OPERATIONS,
         messages::OPERATIONS,

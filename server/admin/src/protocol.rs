@@ -371,6 +371,9 @@ pub struct Tables {
     pub tables: Vec<Table>,
     /// Rows of all tables.
     pub rows: u64,
+    /// The damage that is recorded for the source of a backup, which may therefore lack rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damage: Option<String>,
 }
 
 impl From<Vec<eider_storage::TableCount>> for Tables {
@@ -385,7 +388,11 @@ impl From<Vec<eider_storage::TableCount>> for Tables {
                 left_out: t.left_out,
             })
             .collect();
-        Self { tables, rows }
+        Self {
+            tables,
+            rows,
+            damage: None,
+        }
     }
 }
 

@@ -332,6 +332,12 @@ metrics! {
     pub disk_spare_percent: Sampled = sampled(&["directory"]) => Min,
     /// 1 if the database responds and messages can be stored, otherwise 0.
     pub database_up: MemberLevel = family(&[]) => Min,
+    /// 1 from the moment that work meets damage in a database until it is repaired, otherwise 0.
+    pub database_damaged: Sampled = sampled(&[]) => Max,
+    /// 1 if the last scheduled backup has failed, otherwise 0. Absent without scheduled backups.
+    pub backup_failed: Sampled = sampled(&[]) => Max,
+    /// Seconds since the last scheduled backup succeeded, or since the first was expected. Absent without scheduled backups.
+    pub backup_age_seconds: Sampled = sampled(&[]) => Max,
     /// 1 while a lock in the database stops logins or messages.
     pub database_locked: MemberLevel = family(&[]) => Max,
     /// 1 while commits wait for a synchronous standby.

@@ -6,6 +6,8 @@
 //! temporary file, which this process then copies to the target.
 
 pub(crate) mod archive;
+mod keep;
+mod read_back;
 pub(crate) mod rotation;
 mod target;
 
@@ -60,6 +62,15 @@ pub struct Backup {
 
 /// Writes the backup and prints its row counts, which were read back from it. With `--keep`, then deletes the oldest backups.
 pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
+    let is_scheduled = backup.keep.is_some();
+    let outcome = back_up(global, backup).await;
+    if is_scheduled {
+        keep::report(global, &outcome).await;
+    }
+    outcome
+}
+
+async fn back_up(global: &Global, backup: Backup) -> Result<(), Failure> {
     let name = rotation::new_name();
     let target = match backup.keep {
         None if backup.file == Path::new(STDIO_PATH) => return to_stdout(global, &backup).await,
@@ -80,18 +91,15 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
         let target = target.clone();
         Summary::from(write_database(global, target).await?)
     };
-    let done = format!("{} written and verified", target.display());
+    if let Some(hash) = &summary.database_hash {
+        tokio::task::block_in_place(|| read_back::check(&target, backup.uploads, hash))?;
+    }
+    let done = format!("{} {}", target.display(), summary.verdict());
     summary.print(global, &done);
-    let pruned = backup
-        .keep
-        .map(|keep| rotation::prune(&backup.file, &name, keep.get()));
-    pruned.unwrap_or(Ok(())).map_err(|e| {
-        let what = format!(
-            "cannot delete old backups in {}: {e}",
-            backup.file.display()
-        );
-        Failure::new(FailureKind::Failed, what)
-    })
+    match backup.keep {
+        Some(keep) => keep::prune(&backup.file, &name, keep.get(), &summary.tables),
+        None => Ok(()),
+    }
 }
 
 async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
@@ -112,7 +120,8 @@ async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
     let stdout = stdout.map_err(|e| cannot_write(&backup.file, &e))?;
     let summary = write(global, backup, stdout.into()).await?;
     output::note(format_args!(
-        "eider: backup written and verified: {}",
+        "eider: backup {}: {}",
+        summary.verdict(),
         summary.totals()
     ));
     Ok(())
@@ -142,6 +151,8 @@ async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Fa
     let temporary = new_file(&directory.join(format!("{TEMPORARY_PREFIX}{}", new_id())))?;
     let target = temporary.clone();
     let tables = write_database(global, target).await?;
+    let hash = || read_back::hash_of(&mut File::open(&temporary)?);
+    let hash = tokio::task::block_in_place(hash);
     // Delete the file as soon as it is open. It stays readable, and leaves nothing behind if the copy fails or is killed.
     let opened = File::open(&temporary);
     let _ = std::fs::remove_file(&temporary);
@@ -160,7 +171,12 @@ async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Fa
         }
     };
     let uploads = tokio::task::block_in_place(copy).map_err(|e| cannot_write(&backup.file, &e))?;
-    Ok(Summary { tables, uploads })
+    let database_hash = Some(hash.map_err(|e| cannot_write(&backup.file, &e))?);
+    Ok(Summary {
+        tables,
+        uploads,
+        database_hash,
+    })
 }
 
 async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Failure> {
@@ -260,12 +276,18 @@ pub struct Summary {
     /// The number of uploaded files, if they are included.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uploads: Option<u64>,
+    /// The hash of the verified database, if this process has copied it.
+    #[serde(skip)]
+    pub database_hash: Option<Vec<u8>>,
 }
 
 impl From<Tables> for Summary {
     fn from(tables: Tables) -> Summary {
-        let uploads = None;
-        Summary { tables, uploads }
+        Summary {
+            tables,
+            uploads: None,
+            database_hash: None,
+        }
     }
 }
 
@@ -285,6 +307,15 @@ impl Summary {
             output::line(format_args!("skipped: {row}"));
         }
         output::line(format_args!("{done}: {}", self.totals()));
+    }
+
+    fn verdict(&self) -> &'static str {
+        match self.tables.damage {
+            None => "written and verified",
+            Some(_) => {
+                "written, but it may be incomplete, because the database is damaged (see `eider check`)"
+            }
+        }
     }
 
     fn totals(&self) -> String {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
+use eider_admin::operations::integrity::BackupReport;
 use eider_admin::operations::server::BackupWrite;
 use eider_admin::operations::server::{Reload, ServerStatus};
 use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
@@ -129,7 +130,8 @@ fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
         Ok(config) => return Ok(config.control_socket()),
         Err(failure) => failure,
     };
-    let is_routine = request.is::<ServerStatus>() || request.is::<BackupWrite>();
+    let is_routine =
+        request.is::<ServerStatus>() || request.is::<BackupWrite>() || request.is::<BackupReport>();
     let directory = served_directory(global).filter(|_| is_routine || request.is::<Reload>());
     if is_routine && directory.is_some() {
         output::warn(format_args!("the configuration is invalid: {failure}"));

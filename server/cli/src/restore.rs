@@ -55,9 +55,35 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     let show = progress_bar(global, "Restoring");
     let restored = with_extended_timeout(eider_storage::restore(&file, &database, &show)).await;
     drop(show);
-    let tables = Tables::from(restored.map_err(|e| with_not_empty_hint(e, &config))?);
-    Summary { tables, uploads }.print(global, "restored and verified against the backup");
+    let tables = Tables::from(restored.map_err(|e| explain(e, &input.name, &config))?);
+    let summary = Summary {
+        uploads,
+        ..Summary::from(tables)
+    };
+    summary.print(global, "restored and verified against the backup");
     keep_erasures(global, &config).await
+}
+
+/// The usual hint for corrupt data is about the configured database, and not about a backup.
+fn explain(error: eider_storage::Error, backup: &str, config: &Config) -> Failure {
+    let eider_storage::Error::Corrupt(why) = &error else {
+        return with_not_empty_hint(error, config);
+    };
+    let what =
+        format!("the backup from {backup} is damaged, or was not written by `eider backup`: {why}");
+    Failure::new(FailureKind::Database, what)
+        .hint("restore another backup, into a new, empty database")
+}
+
+/// The program that has compressed a file which starts with these bytes.
+fn compressor(head: &[u8]) -> Option<&'static str> {
+    match head {
+        [0x1f, 0x8b, ..] => Some("gzip"),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => Some("zstd"),
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => Some("xz"),
+        [b'B', b'Z', b'h', ..] => Some("bzip2"),
+        _ => None,
+    }
 }
 
 /// Adds the erasures that are newer than the backup to the database, so that any server that starts on it applies them.
@@ -160,6 +186,11 @@ impl Input {
         let mut head = Vec::new();
         let mut first = self.reader.by_ref().take(archive::HEAD_BYTES);
         first.read_to_end(&mut head).map_err(failed)?;
+        if let Some(program) = compressor(&head) {
+            let what = io::Error::other(format!("it is compressed with {program}"));
+            let hint = format!("decompress it: {program} -dc FILE | eider restore -");
+            return Err(failed(what).hint(hint));
+        }
         let uploads = match (archive::is_archive(&head), &self.path) {
             (true, _) => Some(upload_folder(config)?),
             (false, Some(path)) => return Ok((path.clone(), None)),

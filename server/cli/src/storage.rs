@@ -1,18 +1,20 @@
-//! `eider storage`: copies all data to another database, or accepts a restored PostgreSQL server.
+//! `eider storage`: verifies, salvages or copies all data, or accepts a restored PostgreSQL server.
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use eider_admin::commands::new_file;
+use eider_admin::operations::integrity::DatabaseVerify;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
 use eider_base::lifecycle::with_extended_timeout;
 use eider_config::{Engine, Sources};
 
 use crate::backup::{Summary, progress_bar, require_stopped, with_not_empty_hint};
 use crate::locate::{announce_if_new, require_database};
-use crate::request::lock_data_directory;
+use crate::request::{ask, lock_data_directory};
 use crate::{Global, output};
 
-/// Move the data to another database, or accept a restored one
+/// Verify or salvage the database, move the data to another one, or accept a restored one
 #[derive(Debug, Subcommand)]
 pub enum Storage {
     /// Copy all data into an empty database, for example from SQLite to PostgreSQL
@@ -24,6 +26,18 @@ pub enum Storage {
         #[arg(long, value_name = "FILE")]
         to: PathBuf,
     },
+    /// Read all data to find damage; if there is none, the alert about damage ends
+    ///
+    /// This makes the checks of a backup without writing one, also in the archive databases. The server may be running.
+    Verify,
+    /// Write all that can still be read of a damaged SQLite database into a backup
+    ///
+    /// The server must be stopped. The output names what is lost. Afterwards, move the damaged file away, and run
+    /// `eider restore` with the backup.
+    Salvage {
+        /// The backup to write, which must not exist
+        file: PathBuf,
+    },
     /// Accept a restored PostgreSQL server that Eider refuses as an old primary
     ///
     /// Eider forgets the promotions that it has seen, for all databases. Run this on each machine, and restart Eider. If the
@@ -34,8 +48,34 @@ pub enum Storage {
 pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     match command {
         Storage::Copy { to } => copy(global, to).await,
+        Storage::Verify => verify(global).await,
+        Storage::Salvage { file } => salvage(global, file).await,
         Storage::AcceptRestore => accept_restore(global),
     }
+}
+
+async fn verify(global: &Global) -> Result<(), Failure> {
+    let tables = ask(global, DatabaseVerify {}).await?;
+    Summary::from(tables).print(global, "no damage found");
+    Ok(())
+}
+
+async fn salvage(global: &Global, file: PathBuf) -> Result<(), Failure> {
+    let config = global.load()?;
+    if config.storage.engine != Engine::Sqlite {
+        let hint = "for PostgreSQL, see \"A damaged database\" in the manual";
+        return Err(
+            Failure::usage("only an SQLite database can be salvaged".to_owned()).hint(hint),
+        );
+    }
+    let target = new_file(&file)?;
+    require_stopped(&config, "salvaging the database").await?;
+    require_database(&config).await?;
+    let _directory = lock_data_directory(&config.data_directory).await?;
+    let saved = eider_storage::salvage(&config.sqlite_file(), &target).await?;
+    let done = format!("salvaged into {}", target.display());
+    Summary::from(Tables::from(saved)).print(global, &done);
+    Ok(())
 }
 
 fn accept_restore(global: &Global) -> Result<(), Failure> {

@@ -1,5 +1,6 @@
 //! Connects the parts of a server to its metrics. Sizes are read at each scrape, which adds no cost to handling stanzas.
 
+mod integrity;
 mod memory;
 mod tokens;
 
@@ -30,6 +31,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     core.parts.writer.register_metrics(metrics);
     memory::start(setup);
     tokens::start(setup, storage.clone());
+    integrity::start(setup, storage.clone());
 
     // These references are weak, because they lead to the archive writer, and the shutdown waits until nothing holds that.
     let (dispatcher, extensions) = (

@@ -2,6 +2,7 @@
 //! and clears once from a real cause, in Prometheus and in Eider's log, webhook and messages.
 
 mod blocked;
+mod integrity;
 
 use std::collections::BTreeSet;
 use std::net::TcpStream;
@@ -542,6 +543,7 @@ fn each_alert_fires_and_clears_once_as_root() -> Result<()> {
         faults_of_hooks_sources_and_logins(&mut setup).await?;
         a_failing_push_service(&mut setup).await?;
         faults_of_the_database(&mut setup).await?;
+        integrity::faults(&mut setup).await?;
         blocked::faults(&mut setup).await?;
         a_partition_of_two_members(&mut setup).await?;
         the_loss_of_the_keeper(&mut setup).await?;

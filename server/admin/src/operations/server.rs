@@ -293,7 +293,12 @@ impl Operation for BackupWrite {
         let backup = context.storage().backup(&target, &progress);
         let counts = crate::backup_space::guard(&context.config, &target, backup).await?;
         tracing::info!(target = %target.display(), "backup written");
-        Ok(Tables::from(counts))
+        // This concerns only old backups, so a failure counts as a doubt, and does not fail the new one.
+        let damage = context.storage().damage().await;
+        Ok(Tables {
+            damage: damage.unwrap_or_else(|error| Some(error.to_string())),
+            ..Tables::from(counts)
+        })
     }
 }
 

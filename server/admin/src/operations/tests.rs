@@ -23,6 +23,8 @@ calls {"request":"calls"}
 alert-list {"request":"alert-list"}
 limit-list {"request":"limit-list","limit":5}
 backup {"request":"backup","target":"/b"}
+backup-report {"request":"backup-report","problem":"full"}
+database-verify {"request":"database-verify"}
 export {"request":"export","only":null,"directory":"/b","for_prosody":true}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
@@ -286,6 +288,8 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "archive-db-accept-loss",
             "calls",
             "backup",
+            "backup-report",
+            "database-verify",
             "export",
             "source-test",
             "import-start",

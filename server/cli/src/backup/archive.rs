@@ -64,6 +64,23 @@ pub fn read(from: impl Read, uploads: &Folder, database: &mut impl Write) -> io:
     Err(incomplete())
 }
 
+/// Reads the whole archive, and passes its database to `inspect`.
+pub fn inspect_database<T>(
+    from: impl Read,
+    inspect: impl FnOnce(&mut dyn Read) -> io::Result<T>,
+) -> io::Result<T> {
+    let mut archive = Archive::new(from);
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        let (path, size) = (entry.path()?.into_owned(), entry.size());
+        if path == Path::new(DATABASE) {
+            return inspect(&mut entry);
+        }
+        copy_exactly(&mut entry, size, &mut io::sink())?;
+    }
+    Err(incomplete())
+}
+
 fn copy_exactly(from: &mut impl Read, size: u64, to: &mut impl Write) -> io::Result<()> {
     if io::copy(from, to)? == size {
         Ok(())
