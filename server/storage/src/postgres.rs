@@ -11,6 +11,7 @@ mod archive_reader;
 mod archive_scan;
 mod archive_search;
 mod clients;
+mod compaction;
 pub(crate) mod connection;
 mod conversations;
 pub(crate) mod damage;

@@ -14,7 +14,7 @@ use super::describe::{describe, pooler_finding};
 use super::pool::PooledConnection;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
-use super::{Postgres, get, lock, members, migrate, partitions, scalar, tables};
+use super::{Postgres, compaction, get, lock, members, migrate, partitions, scalar, tables};
 use crate::damage::{self, check_all_read};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
@@ -180,7 +180,9 @@ impl Maintenance for Postgres {
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {
-        partitions::drop_sparse(&mut self.maintenance_connection().await?).await
+        let mut pooled = self.maintenance_connection().await?;
+        partitions::drop_sparse(&mut pooled).await?;
+        compaction::shrink_sparse(&mut pooled).await
     }
 
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error> {

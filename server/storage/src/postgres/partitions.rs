@@ -14,7 +14,7 @@ use super::statement::month_of;
 use super::{NOW_US, get, scalar};
 use crate::{Error, Timestamp};
 
-/// The month of rows that belong to no calendar month. Its partitions are never dropped.
+/// The month of rows that belong to no calendar month. Its partitions are never dropped; `compaction` shrinks them instead.
 pub(super) const NO_MONTH: i32 = 0;
 /// A month is closed this long after its end, so that commits from a member with a slow clock do not have to update spans.
 const CLOSE_AFTER_SECONDS: u64 = 3_600;
@@ -22,7 +22,7 @@ const CLOSE_AFTER_SECONDS: u64 = 3_600;
 const STEP_OWNERS: i64 = 500;
 /// The rows that one transaction moves out of a partition.
 const STEP_ROWS: i64 = 200;
-const PAUSE: Duration = Duration::from_millis(20);
+pub(super) const PAUSE: Duration = Duration::from_millis(20);
 /// After this many pauses, a drop that waits for older snapshots is left to the next run.
 const SNAPSHOT_POLLS: u32 = 200;
 
@@ -166,7 +166,7 @@ pub(super) async fn drop_sparse(pooled: &mut PooledConnection) -> Result<(), Err
 
 /// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may still see the
 /// moved rows in the old partition. They may not have locked it yet: `archive_scan` and the backups of 0.1.0 lock late.
-async fn wait_for_older_snapshots(pooled: &mut PooledConnection) -> Result<bool, Error> {
+pub(super) async fn wait_for_older_snapshots(pooled: &mut PooledConnection) -> Result<bool, Error> {
     let clock = sqlx::query(AssertSqlSafe(format!("SELECT {NOW_US}")));
     let now: i64 = get(&pooled.one(clock).await?, 0)?;
     let sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'

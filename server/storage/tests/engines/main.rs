@@ -3,6 +3,7 @@
 mod archive_databases;
 mod backends;
 mod bouncer;
+mod compaction;
 mod conformance;
 mod copies;
 mod deletion;
