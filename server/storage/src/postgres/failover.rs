@@ -206,7 +206,7 @@ impl Hosts {
         };
         let known = secret.known();
         let refusal = match connect_with_current_files(self.with_secret(host, &known)?).await {
-            Err(refusal) if is_wrong_password(&refusal) => refusal,
+            Err(refusal) if may_be_wrong_password(&refusal) => refusal,
             connected => return connected,
         };
         match secret.replacement_for(&known).await {
@@ -487,10 +487,13 @@ async fn poll_until_dropped(hosts: Weak<Hosts>) {
     }
 }
 
-/// Whether the password was rejected (SQLSTATE 28P01).
-fn is_wrong_password(failure: &sqlx::Error) -> bool {
-    let code = failure.as_database_error().and_then(|error| error.code());
-    code.as_deref() == Some("28P01")
+/// Whether a login may have failed because of its credentials. Servers and poolers report that with many codes, such as 28P01,
+/// 28000 and 08P01. So every refusal counts, except from a server that is full (class 53), starting or stopping (class 57).
+fn may_be_wrong_password(failure: &sqlx::Error) -> bool {
+    failure.as_database_error().is_some_and(|refusal| {
+        let code = refusal.code().unwrap_or_default();
+        !code.starts_with("53") && !code.starts_with("57")
+    })
 }
 
 /// The system identifier of a primary, and the timeline that it writes to. Each is 0 if it cannot be read.
