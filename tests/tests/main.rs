@@ -46,6 +46,7 @@ mod operators;
 mod overload;
 mod pages;
 mod password_file;
+mod postgres_rights;
 mod postgres_upgrade;
 mod proxies;
 mod pubsub;

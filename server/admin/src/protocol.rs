@@ -438,15 +438,17 @@ pub struct DatabaseInfo {
     /// What the engine itself finds wrong: problem, effect, remedy.
     #[schema(value_type = Vec<Vec<String>>)]
     pub findings: Vec<(String, String, String)>,
+    /// Problems with database rights that do not keep the server from working: problem, effect, remedy.
+    #[serde(default)]
+    #[schema(value_type = Vec<Vec<String>>)]
+    pub warnings: Vec<(String, String, String)>,
 }
 
 impl From<eider_storage::Description> for DatabaseInfo {
     fn from(d: eider_storage::Description) -> Self {
-        let findings = d
-            .findings
-            .into_iter()
-            .map(|f| (f.problem, f.effect, f.remedy))
-            .collect();
+        let texts = |f: eider_storage::Finding| (f.problem, f.effect, f.remedy);
+        let findings = d.findings.into_iter().map(texts).collect();
+        let warnings = d.warnings.into_iter().map(texts).collect();
         Self {
             engine: d.engine.to_owned(),
             version: d.version,
@@ -464,6 +466,7 @@ impl From<eider_storage::Description> for DatabaseInfo {
             size_bytes: d.size_bytes,
             latency_us: d.latency_us,
             replica_problem: d.replica_problem,
+            warnings,
             findings,
         }
     }

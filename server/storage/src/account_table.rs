@@ -9,7 +9,7 @@ use rusqlite::{Connection, OpenFlags};
 use serde_json::{Map, Value};
 use sqlx::{AssertSqlSafe, Row as _};
 
-use crate::postgres::connection::{MUST_OWN, Setup};
+use crate::postgres::connection::{RIGHTS_ADVICE, Setup};
 use crate::postgres::pool::Pool;
 use crate::{Error, PostgresConfig};
 
@@ -72,7 +72,7 @@ impl AccountTable {
                 let rows = from_postgres(pool, query, values).await;
                 rows.map_err(|error| match error {
                     // The hint about ownership applies only to Eider's own database.
-                    Error::Other(text) => text.replace(MUST_OWN, ""),
+                    Error::Other(text) => text.replace(RIGHTS_ADVICE, ""),
                     other => other.to_string(),
                 })
             }

@@ -221,6 +221,19 @@ pub async fn exists(config: &Config) -> Result<bool, Error> {
     }
 }
 
+/// The problems of a PostgreSQL database that can be found without opening it, such as missing rights. This creates nothing.
+///
+/// # Errors
+/// If PostgreSQL cannot be reached.
+pub fn start_findings(config: &Config) -> BoxFuture<'_, Result<Vec<Finding>, Error>> {
+    Box::pin(async move {
+        match config {
+            Config::Sqlite(_) => Ok(Vec::new()),
+            Config::Postgres(config) => postgres::describe::start_findings(config).await,
+        }
+    })
+}
+
 /// Opens the database named by `config`, runs its migrations and starts its writer.
 ///
 /// # Errors

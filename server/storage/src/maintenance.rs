@@ -58,6 +58,8 @@ pub struct Description {
     /// Why the configured read replica cannot be used.
     pub replica_problem: Option<String>,
     pub findings: Vec<Finding>,
+    /// Problems with rights that do not keep the server from working.
+    pub warnings: Vec<Finding>,
 }
 
 /// A problem with the database, described for the operator.

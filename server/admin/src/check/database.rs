@@ -1,6 +1,6 @@
 //! Checks the database (reachability, version, encoding, schema, durability, latency and connection limit) and its accounts.
 
-use eider_config::Standby;
+use eider_config::{Config, Standby};
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::protocol::{DatabaseInfo, Failure};
@@ -121,6 +121,15 @@ const ENGINE: Kind = Kind {
     remedy: "{remedy}",
 };
 
+const RIGHTS: Kind = Kind {
+    id: "database-rights",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "{problem}",
+    effect: "{effect}",
+    remedy: "{remedy}",
+};
+
 const NO_ACCOUNTS: Kind = Kind {
     id: "no-accounts",
     severity: Severity::Warning,
@@ -161,6 +170,7 @@ pub const KINDS: &[&Kind] = &[
     &REPLICA,
     &CONNECTIONS,
     &ENGINE,
+    &RIGHTS,
     &NO_ACCOUNTS,
     &DISABLED,
     &NOT_ALL_CHECKED,
@@ -231,14 +241,32 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     if let Some(reason) = &info.replica_problem {
         findings.push(REPLICA.finding(&[("reason", reason)]));
     }
-    for (problem, effect, remedy) in &info.findings {
-        findings.push(ENGINE.finding(&[
-            ("problem", problem),
-            ("effect", effect),
-            ("remedy", remedy),
-        ]));
+    for (kind, texts) in [(&ENGINE, &info.findings), (&RIGHTS, &info.warnings)] {
+        for (problem, effect, remedy) in texts {
+            findings.push(described(kind, problem, effect, remedy));
+        }
     }
     findings
+}
+
+/// A finding whose texts come from the database engine.
+fn described(kind: &Kind, problem: &str, effect: &str, remedy: &str) -> Finding {
+    kind.finding(&[
+        ("problem", &problem),
+        ("effect", &effect),
+        ("remedy", &remedy),
+    ])
+}
+
+/// Checks the database of a server that is not running, and perhaps cannot start. Another check reports an unreachable database.
+pub async fn check_start(config: &Config) -> Vec<Finding> {
+    let storage = config.storage_config();
+    let found = eider_storage::start_findings(&storage).await;
+    found
+        .unwrap_or_default()
+        .iter()
+        .map(|one| described(&ENGINE, &one.problem, &one.effect, &one.remedy))
+        .collect()
 }
 
 /// Checks an archive database like the `main` one.
@@ -275,7 +303,7 @@ pub fn check_archive(
     findings.retain(|one| one.id != READ_ONLY.id && one.id != ENCODING.id);
     for one in &mut findings {
         one.what = format!("on the archive database {name}, {}", one.what);
-        if one.severity != Severity::Note {
+        if one.severity != Severity::Note && one.id != RIGHTS.id {
             one.effect = "older messages can be slow, unavailable or lost".to_owned();
         }
     }
@@ -321,6 +349,7 @@ mod tests {
             latency_us: 300,
             replica_problem: None,
             findings: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 

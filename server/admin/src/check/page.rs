@@ -137,6 +137,17 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("database-engine", "effect", "queries may fail"),
     ("database-engine", "problem", "PostgreSQL 14 is too old"),
     ("database-engine", "remedy", "upgrade PostgreSQL"),
+    ("database-rights", "effect", "they can read messages"),
+    (
+        "database-rights",
+        "problem",
+        "other database roles can read Eider's tables",
+    ),
+    (
+        "database-rights",
+        "remedy",
+        "run the SQL that the finding shows",
+    ),
     ("database-schema-newer", "schema", "9"),
     (
         "database-url-parameter",

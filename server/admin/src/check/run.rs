@@ -118,9 +118,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
             Err(reason) => findings.extend(dns::unreachable(config, &reason)),
         }
     }
-    let mut of_database = database_findings(server, config).await;
-    of_database.retain(|one| !findings.contains(one));
-    findings.extend(of_database);
+    add_database_findings(&mut findings, server, config, running).await;
     findings.extend(machine_findings(config, now, status.as_ref()).await);
     if let Some(status) = &status {
         let alerts = server.call(AlertList {}).await.unwrap_or_default();
@@ -208,6 +206,21 @@ async fn machine_findings(
     let mut findings = of_disks.unwrap_or_default();
     findings.extend(system::check(config, now, running));
     findings
+}
+
+/// Adds the findings about the database that are not in the list yet.
+async fn add_database_findings(
+    findings: &mut Vec<Finding>,
+    server: &dyn Server,
+    config: &Config,
+    is_running: bool,
+) {
+    if !is_running {
+        findings.extend(database::check_start(config).await);
+    }
+    let mut of_database = database_findings(server, config).await;
+    of_database.retain(|one| !findings.contains(one));
+    findings.extend(of_database);
 }
 
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {

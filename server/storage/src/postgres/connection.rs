@@ -29,8 +29,11 @@ pub(crate) const POOLED: &str = "the database is behind a connection pooler in t
      connect directly, or use session mode";
 
 /// The advice that follows a denied permission.
-pub(crate) const MUST_OWN: &str =
-    ": the connecting role must own the database (ALTER DATABASE … OWNER TO …)";
+pub(crate) const RIGHTS_ADVICE: &str = ": the connecting role must own Eider's tables, and be allowed to create more \
+     (GRANT USAGE, CREATE ON SCHEMA … TO …); `eider check` tests each right";
+
+/// How often a connection is asked for its backend to detect a pooler.
+const POOLER_PROBES: usize = 3;
 
 /// Part of each error for a connection that PostgreSQL or a pooler has no room for.
 pub(super) const NO_FREE_CONNECTION: &str = "no free connection";
@@ -187,15 +190,19 @@ impl Setup {
         Ok(())
     }
 
-    /// Fails if a pooler lets several connections share one backend, which would make session locks useless.
+    /// Fails if a pooler lets several connections share one backend, which would make session locks useless. `backend` served
+    /// another connection that is idle now. Such a pooler either gives that backend to a new connection too, or takes turns among
+    /// its backends (PgBouncer: `server_round_robin`).
     pub(super) async fn check_not_pooled(&self, backend: i32) -> Result<(), Error> {
         let (mut other, primary_watch) = self.connect().await?;
-        if primary_watch
-            .setup_step(Box::pin(backend_id(&mut other)))
-            .await?
-            == backend
-        {
-            return Err(Error::Other(POOLED.into()));
+        let mut first = None;
+        for _ in 0..POOLER_PROBES {
+            let seen = primary_watch
+                .setup_step(Box::pin(backend_id(&mut other)))
+                .await?;
+            if seen == backend || seen != *first.get_or_insert(seen) {
+                return Err(Error::Other(POOLED.into()));
+            }
         }
         Ok(())
     }
@@ -288,7 +295,7 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
             }
             // Corrupt data, or a corrupt index.
             Some("XX001" | "XX002") => Error::Corrupt(text),
-            Some("42501") => Error::Other(format!("{text}{MUST_OWN}")),
+            Some("42501") => Error::Other(format!("{text}{RIGHTS_ADVICE}")),
             // A missing or duplicate prepared statement.
             Some("26000" | "42P05") => Error::Other(format!("{text}: {POOLED}")),
             // Connection exception, insufficient resources, operator intervention, system error, rollback, or lock timeout.

@@ -3,10 +3,11 @@
 use futures_util::future::join_all;
 use sqlx::Connection as _;
 
+use super::connection::POOLED;
 use super::failover::{ConnectError, POOL_SIZE_ADVICE};
-use super::get;
 use super::pool::{Pool, PooledConnection};
-use crate::{Description, Error, Finding};
+use super::{Postgres, get, rights};
+use crate::{Description, Error, Finding, PostgresConfig};
 
 /// The settings that affect durability, in the order in which `describe` selects them, from column 6 on.
 const DURABILITY: [&str; 4] = [
@@ -15,6 +16,10 @@ const DURABILITY: [&str; 4] = [
     "full_page_writes",
     "synchronous_standby_names",
 ];
+
+/// The synchronous standby of every Neon database. It stands for Neon's storage servers, which write each commit to their disks.
+/// PostgreSQL's own disk is only a cache there, so `fsync` and `full_page_writes` do not matter.
+const NEON_STANDBY: &str = "walproposer";
 
 /// The most connections that are opened to test a pooler. A member needs about as many to start.
 const TEST_CONNECTIONS_MAX: i64 = 8;
@@ -65,7 +70,9 @@ pub(super) async fn describe(
     };
     // With these two values, a commit waits until it is on disk, also on the synchronous standbys if any are configured.
     let strong = matches!(setting("synchronous_commit"), "on" | "remote_apply");
-    let durable = setting("fsync") == "on" && strong;
+    let is_neon = setting("synchronous_standby_names") == NEON_STANDBY;
+    let durable = (setting("fsync") == "on" || is_neon) && strong;
+    let can_tear_pages = setting("full_page_writes") == "off" && !is_neon;
     let survives_primary = durable && !setting("synchronous_standby_names").is_empty();
     let connections_max = get::<i32>(row, 3)?.max(0) as u32;
     let mut description = Description {
@@ -84,18 +91,39 @@ pub(super) async fn describe(
         size_bytes: get::<i64>(row, 4)? as u64,
         latency_us,
         replica_problem: None,
-        findings: Vec::new(),
+        findings: rights::missing(pooled).await?,
+        warnings: rights::warnings(pooled).await?,
         durability: durability.clone(),
     };
-    description.findings = findings(&description, get(row, 5)?);
+    let of_settings = findings(&description, get(row, 5)?, can_tear_pages);
+    description.findings.extend(of_settings);
     description
         .findings
-        .extend(permission_findings(pooled, connections_wanted).await?);
+        .extend(limit_findings(pooled, connections_wanted).await?);
     Ok(description)
 }
 
+/// Reports a pooler in transaction mode, or else the rights that the role lacks. It needs no tables, and changes nothing.
+pub(crate) async fn start_findings(config: &PostgresConfig) -> Result<Vec<Finding>, Error> {
+    let pool = Postgres::console_pool(config)?;
+    let mut pooled = pool.acquire().await?;
+    let backend = pooled.backend_id();
+    match pool.setup.check_not_pooled(backend).await {
+        Err(Error::Other(text)) if text == POOLED => {
+            return Ok(vec![finding(
+                "the database is behind a connection pooler in transaction mode".into(),
+                "Eider does not start, because its database locks would not work",
+                "connect directly, or use session mode (PgBouncer: `pool_mode = session`)",
+            )]);
+        }
+        checked => checked?,
+    }
+    drop(pooled);
+    rights::missing(&mut pool.acquire().await?).await
+}
+
 /// Reports an unsupported PostgreSQL version, and `full_page_writes = off`.
-fn findings(description: &Description, version: i32) -> Vec<Finding> {
+fn findings(description: &Description, version: i32, can_tear_pages: bool) -> Vec<Finding> {
     let mut found = Vec::new();
     if version < 150_000 {
         let problem = format!("PostgreSQL {} is older than 15", description.version);
@@ -105,11 +133,7 @@ fn findings(description: &Description, version: i32) -> Vec<Finding> {
             "upgrade PostgreSQL to 15 or newer",
         ));
     }
-    if description
-        .durability
-        .iter()
-        .any(|(name, value)| name == "full_page_writes" && value == "off")
-    {
+    if can_tear_pages {
         let remedy = "sudo -u postgres psql -c 'alter system set full_page_writes = on' -c 'select pg_reload_conf()'";
         found.push(finding(
             "full_page_writes is off".into(),
@@ -120,26 +144,15 @@ fn findings(description: &Description, version: i32) -> Vec<Finding> {
     found
 }
 
-/// Checks that the role may open all its connections and create tables, which monthly partitions and upgrades need.
-async fn permission_findings(
-    pooled: &mut PooledConnection,
-    wanted: u32,
-) -> Result<Vec<Finding>, Error> {
+/// Checks that the role may open all its connections.
+async fn limit_findings(pooled: &mut PooledConnection, wanted: u32) -> Result<Vec<Finding>, Error> {
     let sql = "SELECT quote_ident(r.rolname), quote_ident(d.datname),
-               coalesce(has_schema_privilege(current_schema(), 'CREATE'), false),
                CASE WHEN r.rolsuper THEN -1 ELSE r.rolconnlimit END, CASE WHEN r.rolsuper THEN -1 ELSE d.datconnlimit END
-               FROM pg_roles r, pg_database d WHERE r.rolname = current_user AND d.datname = current_database()";
+               FROM pg_roles r, pg_database d WHERE r.rolname = session_user AND d.datname = current_database()";
     let mut found = Vec::new();
     for row in pooled.all(sqlx::query(sql)).await? {
         let (role, database): (String, String) = (get(&row, 0)?, get(&row, 1)?);
-        if !get::<bool>(&row, 2)? {
-            found.push(finding(
-                format!("the role {role} may not create tables in the database {database}"),
-                "Eider will fail to start after the next upgrade",
-                &format!("sudo -u postgres psql -c 'alter database {database} owner to {role}'"),
-            ));
-        }
-        let limits = [("role", role, 3), ("database", database, 4)];
+        let limits = [("role", role, 2), ("database", database, 3)];
         for (kind, name, column) in limits {
             let allowed: i32 = get(&row, column)?;
             // The value -1 means no limit, and is outside this range. The query also returns it for a superuser, who is exempt.

@@ -11,7 +11,7 @@
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
 
-use super::connection::error;
+use super::connection::{POOLED, error};
 use super::pool::PooledConnection;
 use super::{get, scalar};
 use crate::{Error, Run};
@@ -44,15 +44,36 @@ pub(super) const HELD_RUN_KEYS: &str =
      WHERE l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
-/// Tries to take an exclusive lock. On success, returns the backend's process id.
+/// An SQL condition that is always true. It switches to the login role until the statement ends, unless only the current role may
+/// signal other roles' backends. A role to which the login role has switched (`ALTER ROLE … SET role`) may not even terminate the
+/// server's own connections.
+const AS_LOGIN_ROLE: &str = "(SELECT set_config('role', CASE WHEN pg_has_role('pg_signal_backend', 'USAGE')
+     AND NOT pg_has_role(session_user, 'pg_signal_backend', 'USAGE') THEN current_setting('role') ELSE 'none' END, true)) IS NOT NULL";
+
+/// The query for the login roles of all servers that use this database.
+pub(super) fn holder_roles_sql() -> String {
+    format!(
+        "SELECT a.usesysid FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid AND a.datname = current_database()
+         WHERE l.locktype = 'advisory' AND l.granted AND l.classid = {CLASS} AND l.objsubid = 2"
+    )
+}
+
+/// Tries to take an exclusive lock that this connection does not hold. On success, returns the backend's process id.
 pub(super) async fn take(connection: &mut PgConnection, lock: i32) -> Result<Option<i32>, Error> {
-    let row = sqlx::query("SELECT pg_try_advisory_lock($1, $2), pg_backend_pid()")
-        .bind(CLASS)
-        .bind(lock)
+    // PostgreSQL would grant a lock again to the backend that holds it. That happens only if a pooler shares the backend with
+    // another server, and the first column is then null.
+    let sql = format!(
+        "SELECT CASE WHEN NOT EXISTS (SELECT FROM pg_locks l WHERE {IS_LOCK} AND l.pid = pg_backend_pid())
+         THEN pg_try_advisory_lock($1::bigint::integer, $2::bigint::integer) END, pg_backend_pid()"
+    );
+    let row = sqlx::query(AssertSqlSafe(sql))
+        .bind(i64::from(CLASS))
+        .bind(i64::from(lock))
         .fetch_one(connection)
         .await
         .map_err(error)?;
-    let taken: bool = row.try_get(0).map_err(error)?;
+    let taken: Option<bool> = row.try_get(0).map_err(error)?;
+    let taken = taken.ok_or_else(|| Error::Other(POOLED.into()))?;
     taken.then(|| row.try_get(1).map_err(error)).transpose()
 }
 
@@ -79,7 +100,9 @@ pub(super) async fn terminate_holders(
     pooled: &mut PooledConnection,
     key: i64,
 ) -> Result<(), Error> {
-    let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_RUN_LOCK}");
+    let sql = format!(
+        "SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_RUN_LOCK} AND {AS_LOGIN_ROLE}"
+    );
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
     pooled.all(statement).await.map(drop)
 }
@@ -120,8 +143,9 @@ pub(super) async fn terminate_holder(
     lock: i32,
     backend: i32,
 ) -> Result<(), Error> {
-    let sql =
-        format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_LOCK} AND pid = $3");
+    let sql = format!(
+        "SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_LOCK} AND pid = $3 AND {AS_LOGIN_ROLE}"
+    );
     sqlx::query(AssertSqlSafe(sql))
         .bind(i64::from(CLASS))
         .bind(i64::from(lock))

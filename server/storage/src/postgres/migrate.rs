@@ -3,7 +3,7 @@
 use sqlx::AssertSqlSafe;
 
 use super::pool::PooledConnection;
-use super::{get, scalar};
+use super::{get, rights, scalar};
 use crate::{Error, schema_version};
 
 /// The files in `migrations/postgres/`, which `build.rs` lists.
@@ -32,7 +32,9 @@ pub(crate) async fn run(pooled: &mut PooledConnection) -> Result<(), Error> {
     for (index, sql) in MIGRATIONS.iter().enumerate() {
         pooled.execute(sqlx::query("BEGIN")).await?;
         let result = step(pooled, index as i64 + 1, sql).await;
-        pooled.end(result).await?;
+        if let Err(refusal) = pooled.end(result).await {
+            return Err(Box::pin(rights::explain(pooled, refusal)).await);
+        }
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use sqlx::AssertSqlSafe;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::archive::LAST_POSITION;
-use super::connection::MUST_OWN;
+use super::connection::RIGHTS_ADVICE;
 use super::failover::NO_RESPONSE;
 use super::pool::{Pool, PooledConnection};
 use super::{get, scalar};
@@ -124,7 +124,7 @@ impl Replica {
         let row = self.primary.acquire().await?.optional(statement).await;
         // Some services, such as Aurora, refuse this function. The primary works without it.
         if let Err(Error::Other(refusal)) = &row {
-            let refusal = refusal.replace(MUST_OWN, "");
+            let refusal = refusal.replace(RIGHTS_ADVICE, "");
             return Ok(Some(format!(
                 "its lag is unknown, because the primary refuses pg_current_wal_lsn(): {refusal}"
             )));

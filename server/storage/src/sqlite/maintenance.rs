@@ -303,6 +303,7 @@ fn describe(
         connections_others: 0,
         connections_wanted,
         role: String::new(),
+        warnings: Vec::new(),
         size_bytes: size("") + size("-wal"),
         latency_us,
         replica_problem: None,

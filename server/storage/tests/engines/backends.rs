@@ -126,7 +126,7 @@ async fn other_roles_are_seen() {
     let refused = eider_storage::open(&config).await.map(drop);
     let refusal = refused.expect_err("the database belongs to another role");
     assert!(
-        !refusal.is_transient() && refusal.to_string().contains("OWNER TO"),
+        !refusal.is_transient() && refusal.to_string().contains("ON SCHEMA public TO eider"),
         "{refusal}"
     );
     server
@@ -156,6 +156,28 @@ async fn other_roles_are_seen() {
     );
     other.close().await;
     s.close().await;
+}
+
+/// Neon runs without `fsync`, because each commit waits for its storage servers.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_settings_of_neon_are_durable() {
+    let server =
+        Postgres::start(&["fsync=off", "full_page_writes=off"]).expect("PostgreSQL starts");
+    let s = crate::failures::open(&server).await;
+    let described = s.describe().await.expect("describes");
+    assert!(
+        !described.durable && described.findings.len() == 1,
+        "{described:?}"
+    );
+
+    let standby = "ALTER SYSTEM SET synchronous_standby_names = 'walproposer'";
+    server.sql("postgres", standby).expect("sets");
+    server
+        .sql("postgres", "SELECT pg_reload_conf()")
+        .expect("reloads");
+    let is_durable = async || s.describe().await.is_ok_and(|described| described.durable);
+    until("the settings count as durable", is_durable).await;
+    assert_eq!(s.describe().await.expect("describes").findings, []);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

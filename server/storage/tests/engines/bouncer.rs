@@ -10,7 +10,7 @@ use sqlx::postgres::PgConnectOptions;
 use crate::conformance::{ARCHIVED_DEBT, account, at_second, commit_of, row};
 use crate::server::{Postgres, free_port, new_directory};
 use crate::waiting::{TIMEOUT, until};
-use eider_storage::{Config, Error, Members, PostgresConfig, Run};
+use eider_storage::{Config, Error, Members, Password, PostgresConfig, Run};
 
 const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
 
@@ -26,16 +26,24 @@ struct Bouncer {
 
 impl Bouncer {
     fn start(server: &Postgres, pool_mode: &str) -> Bouncer {
+        Self::start_with(server, &format!("auth_type = any\npool_mode = {pool_mode}"))
+    }
+
+    /// If `settings` require a password, it is `pencil`.
+    fn start_with(server: &Postgres, settings: &str) -> Bouncer {
         let is_installed = Path::new(PGBOUNCER).exists();
         assert!(is_installed, "{PGBOUNCER} is missing: install pgbouncer");
         let port = free_port().expect("a port is free");
         let directory = new_directory(&std::env::temp_dir(), "eider-bouncer");
         let directory = directory.expect("makes a directory");
         let file = directory.join("bouncer.ini");
+        let users = directory.join("users");
+        std::fs::write(&users, "\"postgres\" \"pencil\"\n").expect("writes");
         let settings = format!(
             "[databases]\neider = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
-             listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = {pool_mode}\n",
-            server.port
+             listen_port = {port}\nunix_socket_dir =\nauth_file = {}\n{settings}\n",
+            server.port,
+            users.display()
         );
         std::fs::write(&file, settings).expect("writes");
         let mut command = Command::new("/bin/sh");
@@ -158,6 +166,57 @@ async fn a_start_and_a_check_behind_an_exhausted_pooler_name_the_pool_size() {
     assert!(failure.is_transient(), "{failure}");
     let text = failure.to_string();
     assert!(text.contains("default_pool_size"), "{text}");
+}
+
+/// PgBouncer refuses a password with another code than PostgreSQL.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_password_that_a_pooler_refuses_is_read_again() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    server.database("eider").expect("creates");
+    let bouncer = Bouncer::start_with(&server, "auth_type = scram-sha-256");
+    let with_reread = |reread: &'static str| {
+        let mut config = PostgresConfig::new(&bouncer.url);
+        config.password = Some(Password::new("old", move || Some(reread.to_owned())));
+        Config::Postgres(config)
+    };
+    assert!(eider_storage::exists(&with_reread("wrong")).await.is_err());
+    assert_eq!(
+        eider_storage::exists(&with_reread("pencil")).await,
+        Ok(false)
+    );
+}
+
+/// With round robin, two connections seldom get the same backend one after the other.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transaction_mode_is_found_with_round_robin() {
+    const BACKENDS: usize = 8;
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    server.database("eider").expect("creates");
+    let settings = "auth_type = any\npool_mode = transaction\nserver_round_robin = 1";
+    let bouncer = Bouncer::start_with(&server, settings);
+    // Each open transaction makes the pooler open one more backend.
+    let mut others = Vec::new();
+    for _ in 0..BACKENDS {
+        let options: PgConnectOptions = bouncer.url.parse().expect("is valid");
+        let other = options.extra_float_digits(None).connect().await;
+        let mut other = other.expect("connects");
+        sqlx::raw_sql("BEGIN")
+            .execute(&mut other)
+            .await
+            .expect("begins");
+        others.push(other);
+    }
+    for other in &mut others {
+        sqlx::raw_sql("COMMIT")
+            .execute(other)
+            .await
+            .expect("commits");
+    }
+
+    let found = eider_storage::start_findings(&config(&bouncer.url)).await;
+    let found = found.expect("connects");
+    let is_named = |one: &eider_storage::Finding| one.problem.contains("in transaction mode");
+    assert!(found.iter().any(is_named), "{found:?}");
 }
 
 /// A permanent refusal is reported at once instead of being retried.

@@ -16,6 +16,7 @@ mod overload;
 mod postgres;
 mod pubsub_queue;
 mod replica;
+mod rights;
 #[path = "../../../../tests/src/harness/postgres.rs"]
 #[allow(dead_code, reason = "these tests use only a part of the harness")]
 mod server;

@@ -204,6 +204,6 @@ async fn a_primary_that_hides_its_wal_position_is_usable() {
     let described = s.describe().await.expect("describes");
     let problem = described.replica_problem.expect("the replica is unused");
     assert!(problem.contains("pg_current_wal_lsn"), "{problem}");
-    assert!(!problem.contains("OWNER TO"), "{problem}");
+    assert!(!problem.contains("GRANT"), "{problem}");
     s.close().await;
 }

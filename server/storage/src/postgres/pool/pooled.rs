@@ -57,6 +57,16 @@ impl PooledConnection {
         &mut self.backend().connection
     }
 
+    /// The process id of the backend that served this connection when it was opened.
+    pub(crate) fn backend_id(&mut self) -> i32 {
+        self.backend().process_id
+    }
+
+    /// Whether another server can become the primary of this connection's database.
+    pub(crate) fn may_fail_over(&self) -> bool {
+        self.pool.setup.may_fail_over()
+    }
+
     /// Counts a wrong answer as a failure of the pool's database.
     pub(crate) fn record_failure(&self, failure: &Error) {
         self.pool.record_failure(failure);
