@@ -57,8 +57,14 @@ struct Installation {
 }
 
 impl Installation {
-    /// The newest installed version.
+    /// The binaries in the directory `EIDER_TESTS_POSTGRES`, or else the newest installed version.
     fn find() -> io::Result<Self> {
+        if let Some(programs) = std::env::var_os("EIDER_TESTS_POSTGRES") {
+            return Ok(Self {
+                programs: programs.into(),
+                user: user()?,
+            });
+        }
         let versions = std::fs::read_dir("/usr/lib/postgresql");
         let versions = versions.into_iter().flatten().flatten();
         let programs = versions.map(|version| version.path().join("bin"));
