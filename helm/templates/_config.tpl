@@ -20,12 +20,6 @@
 {{- $dns := printf "%s-members.%s.svc.cluster.local" (include "eider.name" .) .Release.Namespace -}}
 {{- $_ := set $config "cluster" (set $cluster "dns" $dns) -}}
 {{- end -}}
-{{- if (.Values.backup).schedule -}}
-{{- /* With a threshold, the server expects backups even if the job never runs. */ -}}
-{{- $alerts := $config.alerts | default dict -}}
-{{- $thresholds := merge ($alerts.thresholds | default dict) (dict "backup-overdue" 129600) -}}
-{{- $_ := set $config "alerts" (set $alerts "thresholds" $thresholds) -}}
-{{- end -}}
 {{- if .Values.serviceMonitor }}{{ $_ := set $config.listeners.health "metrics" true }}{{ end -}}
 {{- if include "eider.routed" . -}}
 {{- $listener := dict "port" (int (include "eider.proxyPort" .)) "tls" "none" "http_proxy_header" "X-Forwarded-For" -}}
