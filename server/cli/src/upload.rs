@@ -73,7 +73,7 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
         }
         Upload::Prune { mib, dry_run } => {
             let pruned = ask(global, UploadPrune { mib, dry_run }).await?;
-            output::result(global, &pruned, &describe(&pruned, dry_run));
+            output::result(global, &pruned, describe(&pruned, dry_run));
         }
     }
     Ok(())
