@@ -13,10 +13,6 @@ env:
   # Kubernetes tells a pod its zone from 1.35 on; before, this is empty.
   - name: EIDER_CLUSTER__ZONE
     valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
-  {{- if and (.Values.backup).schedule (not (hasKey ((.Values.config.alerts).thresholds | default dict) "backup-overdue")) }}
-  # Expects backups even if the job never runs. It is not in the file, which members of 0.4.0 read during an upgrade.
-  - {name: EIDER_ALERTS__THRESHOLDS, value: "{backup-overdue = 129600}"}
-  {{- end }}
   {{- if (.Values.programs).image }}
   - {name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/programs/bin"}
   {{- end }}
