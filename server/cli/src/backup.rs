@@ -94,6 +94,10 @@ async fn back_up(global: &Global, backup: Backup) -> Result<(), Failure> {
     if let Some(hash) = &summary.database_hash {
         tokio::task::block_in_place(|| read_back::check(&target, backup.uploads, hash))?;
     }
+    let target = match backup.keep {
+        Some(_) => keep::mark_if_doubtful(&backup.file, &name, &summary.tables)?,
+        None => target,
+    };
     let done = format!("{} {}", target.display(), summary.verdict());
     summary.print(global, &done);
     match backup.keep {

@@ -96,6 +96,12 @@ fn a_backup_that_never_runs_is_overdue_and_an_empty_one_replaces_none() {
     let _server = dir.serve();
     await_alert(&dir, "backup-overdue", true);
     assert!(scheduled_backup(&dir, "backups") && dir.path.join(OLD_BACKUP).exists());
+
+    // The empty backup does not count later either.
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let directory = dir.path.join("backups");
+    dir.json(&["backup", "--keep", "2", directory.to_str().unwrap()], "");
+    assert!(dir.path.join(OLD_BACKUP).exists());
 }
 
 #[test]

@@ -1,16 +1,27 @@
 //! What only a scheduled backup does, which is one with `--keep`: it deletes older backups, and reports its outcome.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use eider_admin::operations::integrity::BackupReport;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
 
-use super::rotation;
+use super::{cannot_write, rotation};
 use crate::request::ask;
 use crate::{Global, output};
 
 /// The characters of an error that are sent to the server's log.
 const PROBLEM_CHARS_MAX: usize = 500;
+
+/// Renames a backup that may be worse than the older ones, so that no later run counts it in their place. Returns its path.
+pub fn mark_if_doubtful(directory: &Path, name: &str, tables: &Tables) -> Result<PathBuf, Failure> {
+    let written = directory.join(name);
+    if doubt(tables).is_none() {
+        return Ok(written);
+    }
+    let marked = directory.join(format!("doubtful-{name}"));
+    std::fs::rename(&written, &marked).map_err(|e| cannot_write(&marked, &e))?;
+    Ok(marked)
+}
 
 /// Deletes all but the newest `keep` backups, unless the new one, which has these `tables`, may be worse than they are.
 pub fn prune(directory: &Path, newest: &str, keep: usize, tables: &Tables) -> Result<(), Failure> {
