@@ -4,7 +4,7 @@
 
 use super::columns::{Column, MappedColumn};
 use super::table::{Row, Table, plain_heading};
-use super::vocabulary::{LISTED_PERSON, is_among};
+use super::vocabulary::{LISTED_PERSON, NOT_A_PERSON, is_among};
 
 /// Whether the column alone gives a person a name.
 fn is_name(column: Column) -> bool {
@@ -64,6 +64,7 @@ fn other_names(table: &Table, set: &str) -> Option<usize> {
         }
         match plain_heading(lower) {
             Some(column) => is_name(column),
+            None if is_among(lower, NOT_A_PERSON) => false,
             None if is_own(lower) || is_own(&table.upper[index]) => true,
             None => table.mostly(|row: &Row| looks_like_name(row.cell(index))),
         }

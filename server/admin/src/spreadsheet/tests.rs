@@ -392,6 +392,8 @@ fn one_set_of_names_can_have_any_upper_heading() {
         "Oppilas,,Class\nFirst name,Last name,\nAl,Ek,5a",
         "Pupil,,Class,Teacher\nFirst name,Last name,,\nAl,Ek,5a,Eva Berg",
         "Hill School,Spring,\nName,Vorname,Class\nEk,Al,5a",
+        ",Staff list 2026,,\nJob title,First name,Last name,Class\nHead Cook,Al,Ek,5a",
+        ",Members,,\nKotipaikka,First name,Last name,Class\nNew York,Al,Ek,5a",
     ] {
         assert_eq!(people(&sheet(text)), "al.ek/Al Ek/5a", "{text}");
     }

@@ -59,8 +59,12 @@ pub(super) const GRADE_OR_OTHER: &str = "grade gradelevel year yeargroup jahrgan
 /// These are the letter of a class if its year has a column too. Elsewhere they can mean any part of an organisation.
 pub(super) const SECTION: &str = "section division sección seção sezione şube";
 /// Above the columns of a name, these mean the people whom the list is about, rather than their parents or contacts.
-pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child employee staff member person schüler \
-    schülerin kind mitarbeiter élève étudiant alumno estudiante aluno alunno leerling uczeń öğrenci ученик 学生 學生 员工 生徒 학생";
+pub(super) const LISTED_PERSON: &str = "pupil pupils student students learner child children employee employees staff member \
+    members person people schüler schülerin kind mitarbeiter \
+    élève étudiant alumno estudiante aluno alunno leerling uczeń öğrenci ученик 学生 學生 员工 生徒 학생";
+/// The cells below these can look like names, as `Head Cook` and `New York` do.
+pub(super) const NOT_A_PERSON: &str = "jobtitle title position role town city country address street location office school \
+    company subject funktion ort wohnort adresse straße schule firma fonction ville cargo ciudad dirección";
 /// The abbreviations that spreadsheet programs write in dates.
 pub(super) const MONTHS: &str = "jan feb mar apr may jun jul aug sep sept oct nov dec mär mrz mai okt dez janv févr mars avr juin \
     juil août déc ene abr ago dic fev gen mag giu lug ott mrt mei янв фев мар апр май июн июл авг сен окт ноя дек";
