@@ -12,6 +12,7 @@ import { refreshProfile } from './state/profiles.js';
 import { route } from './state/route.js';
 import { client, session, summaryOf, useWhenOnline } from './state/session.js';
 import { texts } from './texts/texts.js';
+import { useRedrawAtMidnight } from './texts/time.js';
 import { classes, Placeholder, Spinner } from './ui/basics.js';
 import { doubtConnection } from './ui/connection.js';
 import { Overlays } from './ui/overlays.js';
@@ -40,6 +41,7 @@ function Messenger() {
     const { address, around } = useLive(route);
     useLive(client().conversations);
     useLayoutEffect(() => client().people.onProfile(refreshProfile), []);
+    useRedrawAtMidnight();
     useNotifications();
     useUnreadBadge();
     useWhenOnline(loadInvitationRight);

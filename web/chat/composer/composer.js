@@ -1,9 +1,10 @@
 // Where the user writes, replies, edits and attaches.
 
 import { isEditable } from '../messages/actions.js';
+import { SEND_OPTIONS } from '../messages/forward.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
-import { Preview } from '../messages/preview.js';
-import { authorOf } from '../state/members.js';
+import { Quotation } from '../messages/quotation.js';
+import { useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
@@ -11,104 +12,118 @@ import { FileButton } from '../ui/form.js';
 import { isTouchScreen } from '../ui/input.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
-import { useAttachments } from './attachments.js';
+import { addToTray, attach, takeFiles, trayOf } from './attachments.js';
 import { useDraft } from './draft.js';
 import { DropTarget, FileTray } from './files.js';
+import { beginEdit, intentOf } from './intent.js';
 import { findMentions } from './mentions.js';
 import { Recorder } from './recorder.js';
 import { TextField } from './text-field.js';
 
-/** @import { Content, ConversationSummary, Message, Timeline } from '../../client/api.js' */
-/** @import { Intent } from '../messages/actions.js' */
+/** @import { Content, Message, Timeline } from '../../client/api.js' */
+/** @import { Chosen } from './attachments.js' */
+/** @import { Intent } from './intent.js' */
 
-/**
- * @typedef {object} ComposerProps
- * @property {ConversationSummary} summary
- * @property {Timeline} timeline
- * @property {Intent} [intent]
- * @property {(intent: Intent | undefined) => void} onIntent
- * @property {() => void} onShowNewest
- */
+/** @typedef {{address: string, timeline: Timeline, onShowNewest(): void}} ComposerProps */
 
 /** The text and the files. Whatever the outbox refuses comes back. @param {ComposerProps} props */
-function useContent({ summary: { address }, intent, onIntent, onShowNewest }) {
+function useContent({ address, onShowNewest }) {
     const conversation = client().conversation(address);
-    const edited = intent?.kind === 'edit' ? intent.message : undefined;
-    const [text, setText] = useDraft(conversation, edited);
-    const { files, isPreparing, setFiles, append, attach } = useAttachments(address);
+    const intents = intentOf(address);
+    const intent = useLive(intents);
+    const [draft, setDraft] = useDraft(conversation);
+    const isEdit = intent?.kind === 'edit';
+    const text = intent?.text ?? draft;
+    const setText = isEdit ? (/** @type {string} */ next) => intents.set({ ...intent, text: next }) : setDraft;
     const trimmed = text.trim();
 
-    /** @param {Content} content */
+    /** @param {Content & {attachment?: Chosen}} content */
     async function queue(content) {
-        const { file } = content;
-        const queued = conversation.send(content, { mayBeOvertaken: true }).then((key) => file && keepOutgoingPhoto(key, file));
+        const { attachment } = content;
+        const queued = conversation.send(content, SEND_OPTIONS).then((key) => attachment && keepOutgoingPhoto(key, attachment));
         if (await attempt(queued)) return;
-        if (content.text) setText(content.text);
-        if (file) append(file);
+        if (content.text) setDraft(content.text);
+        if (attachment) addToTray(address, attachment);
     }
 
-    /** The first file takes the text as its caption. @param {File[]} attached */
-    function send([first, ...others]) {
-        if (!trimmed && !first) return;
-        setText('');
-        setFiles([]);
-        onIntent(undefined);
+    /** The text follows the last file, so that it does not divide an album. */
+    function send() {
+        /** @type {(Content & {attachment?: Chosen})[]} */
+        const contents = takeFiles(address).map((attachment) => ({ attachment }));
+        if (trimmed) contents.push({ ...contents.pop(), text: trimmed, mentions: findMentions(trimmed, address) });
+        if (contents.length === 0) return;
+
+        contents[0].replyTo = intent?.message;
+        if (text) setDraft('');
+        intents.set(undefined);
         onShowNewest();
-        queue({ text: trimmed, file: first, replyTo: intent?.message, mentions: findMentions(trimmed, address) });
-        for (const file of others) queue({ file });
+        contents.forEach(queue);
     }
 
     /** @param {Message} message */
     async function save(message) {
         if (!trimmed && !message.file) return;
-        if (trimmed === message.text || (await attempt(conversation.edit(message, trimmed)))) onIntent(undefined);
+        const mentions = findMentions(trimmed, address);
+        // Another app's mentions need no "@", and the library keeps those.
+        const edit = () => conversation.edit(message, trimmed, mentions.length > 0 ? { mentions } : {});
+        if (trimmed === message.text || (await attempt(edit()))) intents.set(undefined);
     }
 
-    const submit = () => !isPreparing && (edited ? save(edited) : send(files));
-    return { text, setText, files, isPreparing, setFiles, attach, edited, send, submit };
+    const submit = () => trayOf(address).get().preparations === 0 && (isEdit ? save(intent.message) : send());
+    return { intent, isEdit, text, setText, submit };
 }
 
 /** @param {ComposerProps} props */
 export function Composer(props) {
-    const { summary, timeline, intent, onIntent } = props;
-    const { text, setText, files, isPreparing, setFiles, attach, edited, send, submit } = useContent(props);
+    const { address, timeline } = props;
+    const { intent, isEdit, text, setText, submit } = useContent(props);
+    const { files, preparations } = useLive(trayOf(address));
+    const { messages } = useLive(timeline);
     const [isRecording, setRecording] = useState(false);
     const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
-    const cancel = () => onIntent(undefined);
+    const latestSubmit = useRef(submit);
+    latestSubmit.current = submit;
+
+    const cancel = () => intentOf(address).set(undefined);
+    const subject = intent && (messages.find(({ key }) => key === intent.message.key) ?? intent.message);
+    useLayoutEffect(() => void (subject?.retracted && cancel()), [subject]);
     useLayoutEffect(() => {
         if (intent || !isTouchScreen()) field.current?.focus();
-    }, [intent, files, isRecording]);
+    }, [intent?.kind, intent?.message, files, isRecording]);
 
     function editLast() {
-        const message = timeline.get().messages.filter(isEditable).at(-1);
-        if (message) onIntent({ kind: 'edit', message });
+        const message = messages.filter(isEditable).at(-1);
+        if (message) beginEdit(message);
     }
 
-    const isEmpty = !text.trim() && files.length === 0 && !isPreparing && !edited;
+    const onFiles = (/** @type {File[]} */ added) => attach(address, added);
+    const isEmpty = !text.trim() && files.length === 0 && preparations === 0 && !isEdit;
     const keys = { Enter: !isTouchScreen() && submit, Escape: cancel, ArrowUp: isEmpty && !intent && editLast };
     const placeholder = files.length > 0 ? texts.caption : texts.message;
     const editor = html`
         <div class="composer-row">
             <div class="composer-box">
-                <${TextField} address=${summary.address} onChange=${setText} ...${{ text, placeholder, field, keys }} />
-                ${!edited && html`<${FileButton} icon="Paperclip" label=${texts.attach} multiple onFiles=${attach} />`}
+                <${TextField} onChange=${setText} ...${{ address, text, placeholder, field, keys }} />
+                ${!isEdit && html`<${FileButton} icon="Paperclip" label=${texts.attach} multiple onFiles=${onFiles} />`}
             </div>
             ${
                 isEmpty
                     ? html`<${IconButton} icon="Mic" label=${texts.record} look="primary" onClick=${() => setRecording(true)} />`
-                    : html`<${SendButton} isEdit=${Boolean(edited)} disabled=${isPreparing} onClick=${submit} />`
+                    : html`<${SendButton} isEdit=${isEdit} disabled=${preparations > 0} onClick=${submit} />`
             }
         </div>
     `;
-    const sendRecording = (/** @type {File} */ file) => send([file, ...files]);
+    const recorder = { address, onSend: () => latestSubmit.current(), onClose: () => setRecording(false) };
+    const othersEncrypt = messages.filter(({ isOwn, event }) => !isOwn && !event).at(-1)?.unsupported === 'encrypted';
 
     return html`
         <div class="composer">
-            ${intent && html`<${IntentBar} ...${intent} onCancel=${cancel} />`}
-            <${FileTray} files=${files} isPreparing=${isPreparing} onChange=${setFiles} />
-            ${isRecording ? html`<${Recorder} onSend=${sendRecording} onClose=${() => setRecording(false)} />` : editor}
+            ${othersEncrypt && html`<small class="composer-hint">${texts.notEncrypted}</small>`}
+            ${intent && html`<${IntentBar} kind=${intent.kind} message=${subject} onCancel=${cancel} />`}
+            <${FileTray} address=${address} />
+            ${isRecording ? html`<${Recorder} ...${recorder} />` : editor}
         </div>
-        <${DropTarget} onFiles=${attach} />
+        <${DropTarget} onFiles=${onFiles} />
     `;
 }
 
@@ -130,10 +145,7 @@ function IntentBar({ kind, message, onCancel }) {
     return html`
         <div class="intent">
             <${Icon} name=${kind === 'edit' ? 'Pencil' : 'Reply'} label=${texts[kind]} />
-            <div class="quote">
-                <bdi class="name">${kind === 'edit' ? texts.editMessage : authorOf(message).name}</bdi>
-                <span class="detail"><${Preview} message=${message} /></span>
-            </div>
+            <div class="quote"><${Quotation} message=${message} title=${kind === 'edit' && texts.editMessage} /></div>
             <${IconButton} icon="X" label=${texts.cancel} onClick=${onCancel} />
         </div>
     `;

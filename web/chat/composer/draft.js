@@ -1,33 +1,27 @@
-// The text in the composer. An edit has its own text, so the draft is back afterwards.
+// The text of a new message. All tabs show the same, so that none can overwrite what another has stored.
 
-import { useLayoutEffect, useMemo, useState } from '../vendor/preact.js';
+import { useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 
-/** @import { Conversation, Message } from '../../client/api.js' */
+/** @import { Conversation } from '../../client/api.js' */
 
-/** Stores each change at once, but skips those that are replaced while the store is busy. @param {Conversation} conversation */
-function draftWriter(conversation) {
-    let newest = '';
-    let queue = Promise.resolve();
-    return (/** @type {string} */ text) => {
-        newest = text;
-        queue = queue.then(() => (text === newest ? conversation.setDraft(text) : undefined)).catch(console.warn);
-    };
-}
-
-/** @param {Conversation} conversation @param {Message} [edited] @returns {[string, (text: string) => void]} */
-export function useDraft(conversation, edited) {
+/** @param {Conversation} conversation @returns {[string, (text: string) => void]} */
+export function useDraft(conversation) {
     const [draft, setDraft] = useState(conversation.draft.get);
-    const [correction, setCorrection] = useState('');
-    const store = useMemo(() => draftWriter(conversation), [conversation]);
-    useLayoutEffect(() => setCorrection(edited?.text ?? ''), [edited]);
-    useLayoutEffect(() => () => conversation.setTyping(false), [conversation]);
+    const writes = useRef({ count: 0, newest: '', queue: Promise.resolve() }).current;
+    useLayoutEffect(() => conversation.draft.subscribe(() => writes.count > 0 || setDraft(conversation.draft.get())), []);
+    useLayoutEffect(() => () => conversation.setTyping(false), []);
 
-    /** @param {string} text */
+    /** Stores each change at once, but skips those that are replaced while the store is busy. @param {string} text */
     function change(text) {
         setDraft(text);
-        store(text);
         conversation.setTyping(text !== '');
+        writes.newest = text;
+        writes.count++;
+        writes.queue = writes.queue
+            .then(() => (text === writes.newest ? conversation.setDraft(text) : undefined))
+            .catch(console.warn)
+            .finally(() => writes.count--);
     }
 
-    return edited ? [correction, setCorrection] : [draft, change];
+    return [draft, change];
 }

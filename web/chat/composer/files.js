@@ -1,10 +1,14 @@
 // The files that wait above the composer, and how they get there by pasting or dropping.
 
-import { mediaOf } from '../messages/preview.js';
-import { useEvent, useObjectUrl } from '../state/live.js';
+import { mediaOf } from '../messages/media.js';
+import { VoicePlayer } from '../messages/voice.js';
+import { useEvent, useLive, useObjectUrl } from '../state/live.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { html, useState } from '../vendor/preact.js';
+import { changeTray, trayOf } from './attachments.js';
+
+/** @import { Chosen, Tray } from './attachments.js' */
 
 /** @param {{onFiles(files: File[]): void}} props */
 export function DropTarget({ onFiles }) {
@@ -37,34 +41,57 @@ export function DropTarget({ onFiles }) {
     );
 }
 
-/** @param {{file: File}} props */
+/** @param {{file: Chosen}} props */
 function Thumbnail({ file }) {
-    const url = useObjectUrl(file);
+    const url = useObjectUrl(file.blob);
     const media = mediaOf(file);
     if (media?.kind === 'photo')
         return html`<img src=${url} alt=${file.name} />`;
+    if (media?.kind === 'voice')
+        return html`<${VoicePlayer} url=${url} />`;
     return html`
         <${Icon} name=${media?.icon ?? 'FileText'} />
         <small class="name">${file.name}</small>
     `;
 }
 
-/** @param {{files: File[], isPreparing: boolean, onChange(files: File[]): void}} props */
-export function FileTray({ files, isPreparing, onChange }) {
-    if (files.length === 0 && !isPreparing) return null;
+/** @param {{address: string}} props */
+export function FileTray({ address }) {
+    const { files, preparations, wantsOriginals, warnings } = useLive(trayOf(address));
+    const change = (/** @type {Partial<Tray>} */ changes) => changeTray(address, () => changes);
     return html`
-        <ul class="tray" aria-label=${texts.attachments}>
-            ${files.map((file) => html`
-                <li key=${file}>
-                    <${Thumbnail} file=${file} />
-                    <${IconButton}
-                        icon="X"
-                        label=${texts.remove}
-                        onClick=${() => onChange(files.filter((other) => other !== file))}
-                    />
-                </li>
-            `)}
-            ${isPreparing && html`<li><${Spinner} /></li>`}
-        </ul>
+        ${warnings.length > 0 && html`
+            <div class="note warning" role="alert">
+                <p>${warnings.join(' ')}</p>
+                <${IconButton} icon="X" label=${texts.close} onClick=${() => change({ warnings: [] })} />
+            </div>
+        `}
+        ${files.length + preparations > 0 && html`
+            <div class="tray">
+                <ul aria-label=${texts.attachments}>
+                    ${files.map((file) => html`
+                        <li key=${file} class=${mediaOf(file)?.kind === 'voice' ? 'recorded' : ''}>
+                            <${Thumbnail} file=${file} />
+                            <${IconButton}
+                                icon="X"
+                                label=${texts.remove}
+                                onClick=${() => change({ files: files.filter((other) => other !== file) })}
+                            />
+                        </li>
+                    `)}
+                    ${preparations > 0 && html`<li><${Spinner} /></li>`}
+                </ul>
+                ${files.some(({ original }) => original) && html`
+                    <label class="choice">
+                        <input
+                            type="checkbox"
+                            checked=${wantsOriginals}
+                            onChange=${() => change({ wantsOriginals: !wantsOriginals })}
+                        />
+                        <span class="row-text">${texts.sendOriginals}<small>${texts.originalsHint}</small></span>
+                    </label>
+                `}
+            </div>
+        `}
     `;
 }

@@ -16,7 +16,7 @@ export function findMentions(text, group) {
     const longestFirst = [...membersOf(group).get()].sort((one, other) => memberName(other).length - memberName(one).length);
     const mentions = [];
     let end = 0;
-    for (const { index: start } of text.matchAll(/(?<!\w)@/g)) {
+    for (const { index: start } of text.matchAll(/\B@/g)) {
         const rest = text.slice(start + 1);
         const isNext = (/** @type {string} */ name) => rest.startsWith(name) && !/\w/.test(rest.charAt(name.length));
         const member = longestFirst.find((one) => isNext(memberName(one)));
@@ -38,7 +38,7 @@ export function findMentions(text, group) {
 export function useMentions(group, beforeCaret, insert) {
     const [active, setActive] = useState(0);
     const [isDismissed, setDismissed] = useState(false);
-    const typed = beforeCaret.match(/(?<!\w)@[^\s@]*$/)?.[0] ?? '';
+    const typed = beforeCaret.match(/\B@[^\s@]*$/)?.[0] ?? '';
     useLayoutEffect(() => {
         setActive(0);
         setDismissed(false);

@@ -1,4 +1,4 @@
-// Records a voice message.
+// The composer while it records. A recording that is neither sent nor discarded waits with the chat's attachments.
 
 import { useLoaded } from '../state/live.js';
 import { texts } from '../texts/texts.js';
@@ -6,67 +6,65 @@ import { minutesAndSeconds } from '../texts/time.js';
 import { IconButton } from '../ui/basics.js';
 import { showToast } from '../ui/toast.js';
 import { html, useLayoutEffect, useMemo, useRef, useState } from '../vendor/preact.js';
+import { addToTray, changeTray } from './attachments.js';
+import { record } from './microphone.js';
 
-/** Those that most apps can play come first. */
-const FORMATS = [
-    { mimeType: 'audio/mp4;codecs=mp4a.40.2', extension: 'm4a' },
-    { mimeType: 'audio/ogg;codecs=opus', extension: 'ogg' },
-    { mimeType: 'audio/mp4', extension: 'm4a' },
-    { mimeType: 'audio/webm', extension: 'weba' },
-];
+const SECONDS_MAX = 900;
 
-/** Returns the function that ends the recording and releases the microphone. */
-async function record() {
-    const format = FORMATS.find(({ mimeType }) => MediaRecorder.isTypeSupported(mimeType));
-    if (!format) throw new Error('This browser records no known audio format.');
-    const stream = await navigator.mediaDevices.getUserMedia({ audio: true });
-    const recorder = new MediaRecorder(stream, { mimeType: format.mimeType });
-    /** @type {Promise<Blob>} */
-    const recorded = new Promise((resolve) => (recorder.ondataavailable = ({ data }) => resolve(data)));
-    recorder.start();
-
-    return async () => {
-        recorder.stop();
-        for (const track of stream.getTracks()) track.stop();
-        return new File([await recorded], `voice-message.${format.extension}`, { type: format.mimeType.split(';')[0] });
-    };
-}
-
-/** @param {{onSend(file: File): void, onClose(): void}} props */
-export function Recorder({ onSend, onClose }) {
-    const recording = useMemo(record, []);
-    const { value: finish, error } = useLoaded(() => recording, []);
+/** @param {{address: string, onSend(): void, onClose(): void}} props */
+export function Recorder({ address, onSend, onClose }) {
+    const starting = useMemo(record, []);
+    const { value: recording, error } = useLoaded(() => starting, []);
     const [seconds, setSeconds] = useState(0);
     const element = useRef(/** @type {HTMLElement | null} */ (null));
+    const outcome = useRef(/** @type {'keep' | 'send' | 'discard'} */ ('keep'));
 
-    useLayoutEffect(() => () => void recording.then((stop) => stop(), console.warn), []);
-    useLayoutEffect(() => {
-        if (!error) return;
-        showToast(texts.noMicrophone);
-        onClose();
-    }, [error]);
-    useLayoutEffect(() => {
-        if (!finish) return;
-        element.current?.querySelectorAll('button')[1].focus();
-        const timer = setInterval(() => setSeconds((count) => count + 1), 1000);
-        return () => clearInterval(timer);
-    }, [finish]);
-
-    async function send() {
-        onClose();
-        const file = await finish?.();
-        if (file?.size) onSend(file);
+    /** @param {Awaited<typeof starting>} started */
+    async function end({ stop, finish }) {
+        if (outcome.current === 'discard') return stop();
+        changeTray(address, ({ preparations }) => ({ preparations: preparations + 1 }));
+        const file = await finish();
+        changeTray(address, ({ preparations }) => ({ preparations: preparations - 1 }));
+        if (file) addToTray(address, file);
+        if (file && outcome.current === 'send') onSend();
     }
 
+    /** @param {typeof outcome.current} chosen */
+    const closeTo = (chosen) => () => {
+        outcome.current = chosen;
+        onClose();
+    };
+
+    useLayoutEffect(() => () => void starting.then(end, console.warn), []);
+    useLayoutEffect(() => {
+        if (error) showToast(texts.noMicrophone);
+        if (error || seconds >= SECONDS_MAX) onClose();
+    }, [error, seconds]);
+    useLayoutEffect(() => {
+        if (!recording) return;
+        element.current?.querySelectorAll('button')[2].focus();
+        const start = Date.now();
+        const timer = setInterval(() => setSeconds(Math.round((Date.now() - start) / 1000)), 1000);
+        return () => clearInterval(timer);
+    }, [recording]);
+
+    const disabled = !recording;
     return html`
         <div ref=${element} class="composer-row">
             <div class="composer-box">
-                <${IconButton} icon="Trash2" label=${texts.discard} onClick=${onClose} />
+                <${IconButton} icon="Trash2" label=${texts.discard} onClick=${closeTo('discard')} />
                 <p class="recording" role="timer">
-                    ${finish ? `${texts.recording} ${minutesAndSeconds(seconds)}` : texts.loading}
+                    ${recording ? `${texts.recording} ${minutesAndSeconds(seconds)}` : texts.loading}
                 </p>
+                <${IconButton} icon="Square" label=${texts.stopRecording} disabled=${disabled} onClick=${closeTo('keep')} />
             </div>
-            <${IconButton} icon="SendHorizontal" label=${texts.send} look="primary" disabled=${!finish} onClick=${send} />
+            <${IconButton}
+                icon="SendHorizontal"
+                label=${texts.send}
+                look="primary"
+                disabled=${disabled}
+                onClick=${closeTo('send')}
+            />
         </div>
     `;
 }

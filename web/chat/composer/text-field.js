@@ -40,13 +40,12 @@ export function TextField({ address, text, placeholder, field, keys, onChange })
         action();
     }
 
+    /** The picker stays open, for more than one. @param {MouseEvent} event */
+    const showEmoji = (event) => pickEmoji(event, (emoji) => insert(emoji), () => field.current?.focus());
+
     return html`
         ${mentions?.list}
-        <${IconButton}
-            icon="Smile"
-            label=${texts.emoji}
-            onClick=${(/** @type {MouseEvent} */ event) => pickEmoji(event, insert)}
-        />
+        <${IconButton} icon="Smile" label=${texts.emoji} onClick=${showEmoji} />
         <div class="growing" data-text=${text}>
             <textarea
                 ref=${field}

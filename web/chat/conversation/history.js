@@ -1,34 +1,25 @@
-// The messages of a chat, with the lines for days and unread messages.
+// The scrolling history of a chat.
 
 import { UnreadBadge } from '../list/chat-list.js';
-import { Bubble } from '../messages/bubble.js';
 import { useLive, useRedraw } from '../state/live.js';
+import { membersOf, obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
-import { dayName, startOfDay } from '../texts/time.js';
 import { classes, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { arrowKeys } from '../ui/input.js';
 import { attempt } from '../ui/toast.js';
 import { html, useMemo } from '../vendor/preact.js';
 import { usePaging } from './paging.js';
 import { useFirstUnread, useReadMarker } from './reading.js';
+import { rows } from './rows.js';
 
 /** @import { ConversationSummary, Message, Timeline, TimelineState } from '../../client/api.js' */
-/** @import { Intent } from '../messages/actions.js' */
 /** @import { Scroller } from './scroller.js' */
 
-/** A pause of this length begins a new run of bubbles. */
-const RUN_MS = 300_000;
 /** How far back a click on a quotation looks for its original. */
 const ORIGINAL_PAGES_MAX = 20;
 const moveFocus = arrowKeys('[aria-haspopup]');
-
-/** @param {Message} previous @param {Message} message */
-function isSameRun(previous, { isOwn, nickname, sender, time }) {
-    const isSameAuthor = previous.isOwn === isOwn && (isOwn || (previous.nickname === nickname && previous.sender === sender));
-    return isSameAuthor && time - previous.time < RUN_MS;
-}
 
 /** @param {Timeline} timeline @param {Message} reply */
 async function findOriginal(timeline, reply) {
@@ -46,10 +37,9 @@ async function findOriginal(timeline, reply) {
  * @param {Timeline} props.timeline
  * @param {Scroller} props.scroller
  * @param {Message} [props.around]
- * @param {(intent: Intent) => void} props.onIntent
  * @param {() => void} props.onShowNewest
  */
-export function MessageHistory({ summary, timeline, scroller, around, onIntent, onShowNewest }) {
+export function MessageHistory({ summary, timeline, scroller, around, onShowNewest }) {
     const redraw = useRedraw();
     const { state, firstUnread } = useFirstUnread(timeline, around || summary.markedUnread ? 0 : summary.unread);
     useMemo(() => firstUnread.key && scroller.goTo(firstUnread.key, false), [firstUnread.key]);
@@ -64,8 +54,11 @@ export function MessageHistory({ summary, timeline, scroller, around, onIntent, 
         [],
     );
 
+    const { address, isGroup } = summary;
+    const memberCount = membersOf(address).get().length;
+    const shared = { timeline, isGroup, mayWrite: !obstacleIn(address), memberCount, onShowOriginal };
     return html`
-        <div class=${classes('history', { 'of-group': summary.isGroup })}>
+        <div class=${classes('history', { 'of-group': isGroup })}>
             <div
                 ref=${scroller.element}
                 class="log"
@@ -79,7 +72,7 @@ export function MessageHistory({ summary, timeline, scroller, around, onIntent, 
                 <div class="log-content">
                     ${state.hasOlder && html`<${Edge} ...${paging} />`}
                     <${HistoryNotice} state=${state} left=${summary.left} />
-                    ${rows(state.messages, paging, firstUnread, { isGroup: summary.isGroup, onIntent, onShowOriginal })}
+                    ${rows(state.messages, paging, firstUnread, shared)}
                     ${state.hasNewer && html`<${Edge} ...${paging} />`}
                 </div>
             </div>
@@ -99,39 +92,6 @@ function nearestKey(messages, found) {
     const earlier = messages.filter(({ time }) => time <= found.time).reverse();
     const match = messages.find(({ key }) => key === found.key) ?? earlier.find(({ text }) => text === found.text) ?? earlier[0];
     return match?.key ?? found.key;
-}
-
-/**
- * @param {readonly Message[]} messages
- * @param {{start: number, end: number}} range
- * @param {{key: string, label: string}} firstUnread
- * @param {object} shared The properties that all bubbles have in common.
- */
-function rows(messages, { start, end }, firstUnread, shared) {
-    const shown = messages.slice(start, end);
-    const tabStop = shown.filter(({ retracted }) => !retracted).at(-1);
-    return shown.flatMap((message, offset) => {
-        const { key, time, replyTo } = message;
-        const previous = messages[start + offset - 1];
-        const lines = [];
-        if (!previous || startOfDay(previous.time) !== startOfDay(time)) {
-            lines.push(html`<h3 key="day ${key}" class="day">${dayName(time)}</h3>`);
-        }
-        if (key === firstUnread.key)
-            lines.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
-
-        const bubble = html`
-            <${Bubble}
-                key=${key}
-                message=${message}
-                original=${replyTo?.key && messages.find((other) => other.key === replyTo.key)}
-                isFirst=${lines.length > 0 || !isSameRun(previous, message)}
-                isTabStop=${message === tabStop}
-                ...${shared}
-            />
-        `;
-        return [...lines, bubble];
-    });
 }
 
 /** @param {{hasFailed: boolean, retry(): void}} props */

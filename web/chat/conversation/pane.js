@@ -3,14 +3,14 @@
 import { Composer } from '../composer/composer.js';
 import { unblock } from '../people/blocking.js';
 import { useLive, useRedraw } from '../state/live.js';
-import { loadMembers, membersOf, ownMember } from '../state/members.js';
+import { loadMembers, membersOf, obstacleIn } from '../state/members.js';
 import { useName } from '../state/profiles.js';
 import { openChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { ConnectionNotice } from '../ui/connection.js';
 import { attempt } from '../ui/toast.js';
-import { html, useLayoutEffect, useMemo, useRef, useState } from '../vendor/preact.js';
+import { html, useLayoutEffect, useMemo, useRef } from '../vendor/preact.js';
 import { ChatHeader } from './header.js';
 import { MessageHistory } from './history.js';
 import { Announcer } from './reading.js';
@@ -18,7 +18,6 @@ import { Scroller } from './scroller.js';
 import { useTimeline } from './timelines.js';
 
 /** @import { ConversationSummary, Message } from '../../client/api.js' */
-/** @import { Intent } from '../messages/actions.js' */
 
 /** Changes within this time share a request. */
 const MEMBERS_BURST_MS = 1000;
@@ -60,15 +59,13 @@ function useFocusWhileOpen() {
 
 /** @param {{summary: ConversationSummary, around?: Message}} props */
 export function ChatPane({ summary, around }) {
-    const { address, left } = summary;
+    const { address } = summary;
     const timeline = useTimeline(address, around);
     const scroller = useMemo(() => new Scroller(), [timeline]);
-    const [intent, setIntent] = useState(/** @type {Intent | undefined} */ (undefined));
-    const isBlocked = useLive(client().people.blocked).includes(address);
+    useLive(client().people.blocked);
     const redraw = useRedraw();
     const element = useFocusWhileOpen();
     useMembers(summary);
-    const isMuted = ownMember(address)?.isMuted;
 
     function showNewest() {
         if (timeline.get().hasNewer) return openChat(address);
@@ -77,32 +74,32 @@ export function ChatPane({ summary, around }) {
         redraw();
     }
 
-    const obstacle = (isBlocked && texts.youBlocked) || (left && texts.notMember) || (isMuted && texts.youAreMuted);
-    const shared = { summary, timeline, onIntent: setIntent, onShowNewest: showNewest };
+    const obstacle = obstacleIn(address);
+    const shared = { timeline, onShowNewest: showNewest };
     return html`
         <section ref=${element} class="chat" tabindex="-1" aria-label=${useName(address, summary.name)}>
             <${ChatHeader} summary=${summary} />
             <${ConnectionNotice} />
-            <${MessageHistory} key=${timeline} scroller=${scroller} around=${around} ...${shared} />
+            <${MessageHistory} key=${timeline} summary=${summary} scroller=${scroller} around=${around} ...${shared} />
             ${
                 obstacle
-                    ? html`<${ReadOnly} address=${address} reason=${obstacle} isBlocked=${isBlocked} />`
-                    : html`<${Composer} intent=${intent} ...${shared} />`
+                    ? html`<${ReadOnly} summary=${summary} obstacle=${obstacle} />`
+                    : html`<${Composer} address=${address} ...${shared} />`
             }
             <${Announcer} address=${address} />
         </section>
     `;
 }
 
-/** @param {{address: string, reason: string, isBlocked: boolean}} props */
-function ReadOnly({ address, reason, isBlocked }) {
+/** @param {{summary: ConversationSummary, obstacle: NonNullable<ReturnType<typeof obstacleIn>>}} props */
+function ReadOnly({ summary: { address, mayRejoin }, obstacle }) {
+    /** @param {string} label @param {(address: string) => Promise<void>} run */
+    const remedy = (label, run) => html`<button class="button" onClick=${() => attempt(run(address))}>${label}</button>`;
     return html`
         <div class="read-only">
-            <p role="status">${reason}</p>
-            ${
-                isBlocked &&
-                html`<button class="button" onClick=${() => attempt(unblock(address))}>${texts.unblock}</button>`
-            }
+            <p role="status">${texts[obstacle]}</p>
+            ${obstacle === 'youBlocked' && remedy(texts.unblock, unblock)}
+            ${obstacle === 'notMember' && mayRejoin && remedy(texts.rejoin, (group) => client().groups.join(group))}
         </div>
     `;
 }

@@ -15,6 +15,9 @@ const UNREAD_MAX = 100;
 /** @type {TimelineState} */
 const LOADING = { messages: [], isLoading: true, hasOlder: false, hasNewer: false };
 
+/** @param {Message} message */
+const isIncoming = ({ isOwn, event }) => !isOwn && !event;
+
 /**
  * Finds the first message that was unread when the chat was opened. The history counts as loading until it reaches that far.
  * @param {Timeline} timeline
@@ -31,7 +34,7 @@ export function useFirstUnread(timeline, unread) {
         label: unread < UNREAD_MAX ? texts.unreadMessages : texts.manyUnread,
     }).current;
     if (search.count > 0 && !isLoading) {
-        const incoming = messages.filter(({ isOwn }) => !isOwn);
+        const incoming = messages.filter(isIncoming);
         if (incoming.length >= search.count || !canLoad) {
             search.key = incoming.slice(-search.count)[0]?.key ?? '';
             search.count = 0;
@@ -56,16 +59,18 @@ export function useFirstUnread(timeline, unread) {
 export function useReadMarker({ address, markedUnread }, { messages, isLoading, hasNewer }, isAtEnd) {
     const conversation = client().conversation(address);
     const isOpening = useRef(true);
-    const markedKey = useRef('');
+    const markedVersion = useRef('');
 
     function mark() {
         if (isLoading || hasNewer || document.hidden) return;
         if (!isOpening.current && !(isAtEnd && document.hasFocus())) return;
         isOpening.current = false;
 
-        const newest = messages.filter(({ isOwn }) => !isOwn).at(-1);
-        if (!newest || newest.key === markedKey.current) return;
-        markedKey.current = newest.key;
+        const newest = messages.filter(isIncoming).at(-1);
+        // An announced file can be read only once it has its URL.
+        const version = newest && `${newest.key} ${newest.file?.url}`;
+        if (!version || version === markedVersion.current) return;
+        markedVersion.current = version;
         conversation.markRead(newest);
         closeNotifications(address).catch(console.warn);
     }

@@ -19,7 +19,10 @@ export class Scroller {
     isAtEnd = true;
     #hasNewest = true;
     #scrollTop = 0;
-    /** @type {{row: HTMLElement, bottom: number} | undefined} */
+    /**
+     * A row is found by its key, because it is drawn again when it joins an album.
+     * @type {{key?: string, bottom: number} | undefined}
+     */
     #anchor;
     /** @type {{key: string, isHighlighted: boolean} | undefined} */
     #target;
@@ -32,7 +35,7 @@ export class Scroller {
     /** Returns the range of messages to draw. @param {TimelineState} state */
     beforeDrawing({ messages, hasNewer }) {
         this.measure();
-        const key = this.#target?.key ?? (this.isAtEnd ? undefined : this.#anchor?.row.dataset.key);
+        const key = this.#target?.key ?? (this.isAtEnd ? undefined : this.#anchor?.key);
         const index = key ? messages.findIndex((message) => message.key === key) : -1;
         const lastStart = messages.length - WINDOW_MESSAGES;
         const start = Math.max(0, index < 0 ? lastStart : Math.min(index - MESSAGES_ABOVE, lastStart));
@@ -49,7 +52,7 @@ export class Scroller {
         else if (scrollTop < this.#scrollTop) this.isAtEnd = false;
 
         const row = this.#rows().find((one) => bottomOf(one) > scrollTop);
-        this.#anchor = row && { row, bottom: bottomOf(row) };
+        this.#anchor = row && { key: row.dataset.key, bottom: bottomOf(row) };
         this.#scrollTop = scrollTop;
     }
 
@@ -57,15 +60,15 @@ export class Scroller {
     restore() {
         const view = this.element.current;
         if (!view) return;
-        const target = this.#target && this.#rows().find((row) => row.dataset.key === this.#target?.key);
+        const [target, anchor] = [this.#rowOf(this.#target?.key), this.#rowOf(this.#anchor?.key)];
         if (target) {
             this.isAtEnd = false;
             view.scrollTop = target.offsetTop - view.clientHeight / 3;
             if (this.#target?.isHighlighted) target.animate({ background: ['var(--highlight)', 'transparent'] }, 3000);
         } else if (this.isAtEnd) {
             view.scrollTop = view.scrollHeight;
-        } else if (this.#anchor?.row.isConnected) {
-            const shift = bottomOf(this.#anchor.row) - this.#anchor.bottom;
+        } else if (anchor && this.#anchor) {
+            const shift = bottomOf(anchor) - this.#anchor.bottom;
             if (shift !== 0) view.scrollTop = this.#scrollTop + shift;
         }
         this.#target = undefined;
@@ -74,7 +77,7 @@ export class Scroller {
 
     /** The key of the topmost message in view, while the user is amid the history. */
     get topKey() {
-        return this.isAtEnd || this.#scrollTop < END_PIXELS ? undefined : this.#anchor?.row.dataset.key;
+        return this.isAtEnd || this.#scrollTop < END_PIXELS ? undefined : this.#anchor?.key;
     }
 
     nearEdges() {
@@ -82,7 +85,12 @@ export class Scroller {
         return { top: scrollTop < EDGE_PIXELS, bottom: scrollHeight - scrollTop - clientHeight < EDGE_PIXELS };
     }
 
+    /** @param {string} [key] */
+    #rowOf(key) {
+        return key ? this.#rows().find(({ dataset }) => dataset.key === key || dataset.caption === key) : undefined;
+    }
+
     #rows() {
-        return [...(this.element.current?.querySelectorAll('article') ?? [])];
+        return /** @type {HTMLElement[]} */ ([...(this.element.current?.querySelectorAll('[data-key]') ?? [])]);
     }
 }

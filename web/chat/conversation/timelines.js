@@ -13,7 +13,7 @@ session.subscribe(() => kept.clear());
 
 /** @param {string} address */
 function newestTimeline(address) {
-    const timeline = kept.get(address) ?? client().conversation(address).timeline();
+    const timeline = kept.get(address) ?? client().conversation(address).timeline({ events: true });
     kept.delete(address);
     kept.set(address, timeline);
 
@@ -27,7 +27,7 @@ function newestTimeline(address) {
 
 /** @param {string} address @param {Message} [around] */
 export function useTimeline(address, around) {
-    const open = () => (around ? client().conversation(address).timeline({ around }) : newestTimeline(address));
+    const open = () => (around ? client().conversation(address).timeline({ around, events: true }) : newestTimeline(address));
     const timeline = useMemo(open, [address, around]);
     useLayoutEffect(
         () => () => {

@@ -4,7 +4,7 @@ import { mayInvite, showInvitation } from '../people/invitation.js';
 import { Person, ProfileCard } from '../people/person.js';
 import { isLocal } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
-import { isModerator, isSelf, loadMembers, memberName, membersOf, ownMember } from '../state/members.js';
+import { isModerator, isSelf, loadMembers, memberName, membersOf, rightsOf } from '../state/members.js';
 import { loadProfile } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
@@ -16,48 +16,50 @@ import { MenuButton, showMenu } from '../ui/menu.js';
 import { copyText } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
 import { AccessRow } from './access.js';
-import { confirmLeave, showAddMembers } from './forms.js';
+import { showAddMembers } from './forms.js';
+import { confirmDeleteGroup, confirmLeave } from './leaving.js';
 
-/** @import { Member, Profile, Role } from '../../client/api.js' */
+/** @import { Member, MemberRights, Profile, Role } from '../../client/api.js' */
 /** @import { MenuItem } from '../ui/menu.js' */
 
 /** @param {string} group */
 export const showGroupInfo = (group) =>
     showDialog(texts.groupInfo, () => html`<${Details} group=${group} />`, 'drawer');
 
-/** @param {string} group @param {Member} member @returns {MenuItem[]} */
+/** @param {string} group @param {Member & MemberRights} member @returns {MenuItem[]} */
 function memberActions(group, member) {
     const { groups } = client();
-    const { address = '', nickname = '', isPresent, isMuted } = member;
-    const isOwner = ownMember(group)?.role === 'owner';
-    const mayModerate = isModerator(ownMember(group)) && !isModerator(member);
+    const { address = '', nickname = '', isMuted, assignableRoles, mayBeMuted } = member;
+    const name = memberName(member);
     const refresh = () => loadMembers(group);
-    const setRole = (/** @type {Role} */ role) => groups.setRole(group, address, role).then(refresh);
+    const may = (/** @type {Role} */ role) => assignableRoles.includes(role);
+    const setRole = (/** @type {Role} */ role) => () => groups.setRole(group, address, role).then(refresh);
     // Without a ban, anybody can enter a public group again.
-    const remove = () => setRole(summaryOf(group).isPublic ? 'banned' : 'none');
+    const removed = summaryOf(group).isPublic ? 'banned' : 'none';
     return [
         { icon: 'MessageCircle', label: texts.sendMessage, run: () => openChat(address || `${group}/${nickname}`) },
-        isOwner && {
-            icon: 'Shield',
-            label: isModerator(member) ? texts.dismissAdmin : texts.makeAdmin,
-            run: () => setRole(isModerator(member) ? 'member' : 'admin'),
+        may('admin') && { icon: 'Shield', label: texts.makeAdmin, run: setRole('admin') },
+        may('member') && isModerator(member) && { icon: 'Shield', label: texts.dismissAdmin, run: setRole('member') },
+        may('owner') && {
+            icon: 'Crown',
+            label: texts.makeOwner,
+            run: () => confirmAction(texts.makeOwner, fill(texts.makeOwnerHint, { name }), setRole('owner')),
         },
-        mayModerate &&
-            isPresent && {
-                icon: isMuted ? 'Mic' : 'MicOff',
-                label: isMuted ? texts.allowWriting : texts.muteMember,
-                run: () => groups.setVoice(group, nickname, isMuted).then(refresh),
-            },
-        (isOwner || mayModerate) && {
+        mayBeMuted && {
+            icon: isMuted ? 'Mic' : 'MicOff',
+            label: isMuted ? texts.allowWriting : texts.muteMember,
+            run: () => groups.setMuted(group, member, !isMuted).then(refresh),
+        },
+        may(removed) && {
             icon: 'UserMinus',
             label: texts.removeMember,
             isDanger: true,
-            run: () => confirmAction(texts.removeMember, fill(texts.removeMemberHint, { name: memberName(member) }), remove),
+            run: () => confirmAction(texts.removeMember, fill(texts.removeMemberHint, { name }), setRole(removed)),
         },
     ];
 }
 
-/** @param {{group: string, member: Member}} props */
+/** @param {{group: string, member: Member & MemberRights}} props */
 function MemberRow({ group, member }) {
     const name = memberName(member);
     const label = fill(texts.optionsFor, { name });
@@ -76,11 +78,12 @@ function MemberRow({ group, member }) {
 function Members({ group }) {
     const members = useLive(membersOf(group));
     const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
-    const offersLink = useLive(mayInvite) && isLocal(group);
+    const mayAdd = useLive(rightsOf(group))?.mayInvite;
+    const offersLink = useLive(mayInvite) && mayAdd && isLocal(group);
     return html`
         <div class="section">
             <h3>${texts.members}${members.length > 0 && ` (${members.length})`}</h3>
-            <${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />
+            ${mayAdd && html`<${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />`}
             ${offersLink && html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`}
             ${error && html`<p class="problem" role="alert">${explain(error)}</p>`}
             ${
@@ -101,7 +104,9 @@ function Members({ group }) {
 function Details({ group }) {
     useLive(client().conversations);
     const summary = summaryOf(group);
-    const isOwner = useLive(membersOf(group)).find(isSelf)?.role === 'owner';
+    const rights = useLive(rightsOf(group));
+    const mayEdit = rights?.mayEdit && !summary.left;
+    const remove = () => confirmDeleteGroup(summary);
 
     /** @param {Profile} changes */
     async function save(changes) {
@@ -110,14 +115,17 @@ function Details({ group }) {
     }
 
     return html`
-        <${ProfileCard} address=${group} name=${summary.name} isGroup onName=${isOwner && save} onPicture=${isOwner && save} />
+        <${ProfileCard} address=${group} name=${summary.name} isGroup onName=${mayEdit && save} onPicture=${mayEdit && save} />
         ${!summary.left && html`
             <${Members} group=${group} />
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
-                ${isOwner && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
+                ${mayEdit && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
+                ${rights?.mayDelete && html`
+                    <${ActionRow} icon="Trash2" label=${texts.deleteGroup} isDanger onClick=${remove} />
+                `}
             </div>
         `}
     `;

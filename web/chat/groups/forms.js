@@ -1,20 +1,19 @@
-// Creates, joins and leaves groups, and adds people to them.
+// Creates and joins groups, and adds people to them.
 
 import { PeoplePicker } from '../people/finder.js';
 import { typedAddress } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { loadMembers, membersOf } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
-import { closeChat, openJoinedGroup, route } from '../state/route.js';
-import { client } from '../state/session.js';
+import { openChat, openJoinedGroup } from '../state/route.js';
+import { client, summaryOf } from '../state/session.js';
 import { codeOf } from '../texts/errors.js';
-import { fill, texts } from '../texts/texts.js';
-import { confirmAction, showDialog } from '../ui/dialog.js';
+import { texts } from '../texts/texts.js';
+import { showDialog } from '../ui/dialog.js';
 import { Field, Form, NameField } from '../ui/form.js';
 import { showToast } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
 
-/** @import { ConversationSummary } from '../../client/api.js' */
 /** @import { Found } from '../people/finder.js' */
 /** @import { Explanations } from '../texts/errors.js' */
 
@@ -32,17 +31,16 @@ export const showNewGroup = () =>
 export const showJoinGroup = () =>
     showDialog(texts.joinGroup, () => html`<${JoinGroup} />`);
 
+/** Follows a link or an invitation. The user is asked before joining. @param {string} group */
+export function openGroup(group) {
+    const { isGroup, left } = summaryOf(group);
+    if (isGroup && !left) openChat(group);
+    else showDialog(texts.joinGroup, () => html`<${JoinGroup} group=${group} />`);
+}
+
 /** @param {string} group */
 export function showAddMembers(group) {
     showDialog(texts.addMembers, (close) => html`<${AddMembers} group=${group} close=${close} />`, 'tall');
-}
-
-/** @param {ConversationSummary} summary */
-export function confirmLeave({ address, name }) {
-    confirmAction(texts.leaveGroup, fill(texts.leaveHint, { name: nameOf(address, name) }), async () => {
-        await client().groups.leave(address);
-        if (route.get().address === address) closeChat();
-    });
 }
 
 function NewGroup() {
@@ -62,7 +60,8 @@ function NewGroup() {
     `;
 }
 
-function JoinGroup() {
+/** @param {{group?: string}} props */
+function JoinGroup({ group }) {
     const [needsPassword, setNeedsPassword] = useState(false);
 
     /** @param {Record<string, string>} values */
@@ -81,6 +80,7 @@ function JoinGroup() {
             <${Field}
                 label=${texts.groupAddress}
                 name="address"
+                defaultValue=${group}
                 inputmode="email"
                 autocapitalize="none"
                 autocomplete="off"

@@ -1,6 +1,6 @@
 // What the user can do with a whole chat, from the list and from the chat's header.
 
-import { confirmLeave } from '../groups/forms.js';
+import { confirmLeave } from '../groups/leaving.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
 import { client } from '../state/session.js';

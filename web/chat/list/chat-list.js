@@ -1,6 +1,7 @@
 // The rows of the list of chats.
 
-import { attachmentsOf } from '../composer/attachments.js';
+import { trayOf } from '../composer/attachments.js';
+import { mediaOf } from '../messages/media.js';
 import { DeliveryState, Preview, typingText } from '../messages/preview.js';
 import { useLive } from '../state/live.js';
 import { authorOf, membersOf } from '../state/members.js';
@@ -76,8 +77,8 @@ export function UnreadBadge({ count }) {
 function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
     const conversation = client().conversation(address);
     const typing = useLive(conversation.typing);
-    const files = useLive(attachmentsOf(address));
-    const draft = useLive(conversation.draft) || files[0]?.name;
+    const [file] = useLive(trayOf(address)).files;
+    const draft = useLive(conversation.draft) || (file && (mediaOf(file)?.kind === 'voice' ? texts.voice : file.name));
     useLive(membersOf(address));
     if (left) return texts.notMember;
     if (typing.length > 0)

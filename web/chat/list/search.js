@@ -14,7 +14,7 @@ import { Avatar } from '../ui/avatar.js';
 import { Placeholder, Spinner } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { SearchField } from '../ui/form.js';
-import { html, useState } from '../vendor/preact.js';
+import { html, useLayoutEffect, useState } from '../vendor/preact.js';
 import { ChatList } from './chat-list.js';
 
 /** @import { Message } from '../../client/api.js' */
@@ -25,7 +25,9 @@ const LEAD = 16;
 /** @param {string} query @param {string} [conversation] */
 function useMessages(query, conversation) {
     const search = async () => (query ? client().search(query, { conversation }) : []);
-    const { value = [], ...progress } = useLoaded(search, [query], SEARCH_DELAY_MS);
+    const [retractions, setRetractions] = useState(0);
+    useLayoutEffect(() => client().onRetraction(() => setRetractions((count) => count + 1)), []);
+    const { value = [], ...progress } = useLoaded(search, [query, retractions], SEARCH_DELAY_MS);
     return { messages: value, ...progress };
 }
 
@@ -81,16 +83,16 @@ function MessageResults({ query, messages, isLoading, error, hasOthers }) {
     `;
 }
 
-/** The server also finds a reply by the words that it quotes. @param {Message} message @param {string} query */
+/** @param {Message} message @param {string} query */
 function excerpt(message, query) {
     const [word] = query.toLowerCase().split(/\s+/);
     const own = previewOf(message).text;
-    const text = [own, `“${message.replyTo?.text ?? ''}” ${own}`].find((one) => one.toLowerCase().includes(word));
+    const text = [own, message.file?.name].find((one) => one?.toLowerCase().includes(word));
     if (!text) return own;
 
     const start = text.toLowerCase().indexOf(word);
     const before = [...text.slice(0, start)];
-    const lead = (before.length > LEAD ? `${text === own ? '' : '“'}…` : '') + before.slice(-LEAD).join('');
+    const lead = (before.length > LEAD ? '…' : '') + before.slice(-LEAD).join('');
     return html`
         ${lead}
         <mark>${text.slice(start, start + word.length)}</mark>

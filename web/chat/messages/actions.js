@@ -1,6 +1,8 @@
 // The menu of a message.
 
-import { authorOf, isModerator, ownMember } from '../state/members.js';
+import { beginEdit, beginReply } from '../composer/intent.js';
+import { hasBlockedNickname } from '../people/blocking.js';
+import { authorOf, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
@@ -9,16 +11,18 @@ import { Form } from '../ui/form.js';
 import { showMenu } from '../ui/menu.js';
 import { copyText, showToast } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
+import { isForwardable, showForward } from './forward.js';
+import { filesOf } from './media.js';
 import { QuickReactions, showReactions } from './reactions.js';
+import { showReaders } from './readers.js';
+import { copyPhoto, mayCopyPhoto, saveFile } from './saving.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { MenuItem } from '../ui/menu.js' */
 
-/** @typedef {{kind: 'reply' | 'edit', message: Message}} Intent What the composer's text is for, if not a new message. */
-
 /** @param {Message} message */
-export function isEditable({ isOwn, retracted, unsupported, state, file, text }) {
-    return isOwn && !retracted && !unsupported && state !== 'failed' && (!file || Boolean(file.url && text));
+export function isEditable({ isOwn, retracted, unsupported, state, file, moreFiles, text }) {
+    return isOwn && !retracted && !unsupported && !moreFiles && state !== 'failed' && (!file || Boolean(file.url && text));
 }
 
 /** Whether a reply or a reaction can refer to it. @param {Message} message @param {boolean} isGroup */
@@ -51,29 +55,45 @@ function showReport(message) {
     });
 }
 
-/** @param {MouseEvent} event @param {Message} message @param {(intent: Intent) => void} onIntent */
-export function showMessageMenu(event, message, onIntent) {
-    const { conversation, isOwn, text, retracted } = message;
+/** @param {Message[]} parts A message and its caption. */
+async function remove(parts) {
+    for (const part of parts) {
+        await (part.isOwn ? client().conversation(part.conversation).retract(part) : client().groups.moderate(part));
+    }
+}
+
+/** @param {MouseEvent} event @param {Message} message @param {Message} [caption] It is shown in the same bubble. */
+export function showMessageMenu(event, message, caption) {
+    const { conversation, isOwn, retracted } = message;
     if (retracted) return;
     const { isGroup, left } = summaryOf(conversation);
-    const mayAnswer = !left && isAnswerable(message, isGroup);
+    const parts = caption ? [message, caption] : [message];
+    const written = caption ?? message;
+    const text = hasBlockedNickname(message) ? '' : written.text;
+    const reactions = parts.flatMap((part) => part.reactions);
+    const [file] = filesOf(message);
     const author = authorOf(message).address ?? '';
-    const remove = () => (isOwn ? client().conversation(conversation).retract(message) : client().groups.moderate(message));
+    const mayWrite = !obstacleIn(conversation);
+    const mayAnswer = mayWrite && isAnswerable(message, isGroup);
 
     /** @type {MenuItem[]} */
     const items = [
-        mayAnswer && { icon: 'Reply', label: texts.reply, run: () => onIntent({ kind: 'reply', message }) },
-        message.reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(message) },
+        mayAnswer && { icon: 'Reply', label: texts.reply, run: () => beginReply(message) },
+        isForwardable(message) && { icon: 'Forward', label: texts.forward, run: () => showForward({ ...message, text }) },
+        reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(conversation, reactions) },
+        isOwn && Boolean(message.readBy) && { icon: 'CheckCheck', label: texts.readers, run: () => showReaders(message) },
         text !== '' && { icon: 'Copy', label: texts.copy, run: () => copyText(text) },
-        !left && isEditable(message) && { icon: 'Pencil', label: texts.edit, run: () => onIntent({ kind: 'edit', message }) },
+        mayCopyPhoto(file) && { icon: 'Image', label: texts.copyPhoto, run: () => copyPhoto(file) },
+        Boolean(file?.url) && { icon: 'Download', label: texts.download, run: () => saveFile(file) },
+        mayWrite && isEditable(written) && { icon: 'Pencil', label: texts.edit, run: () => beginEdit(written) },
         isGroup && !isOwn && author !== '' && { icon: 'MessageCircle', label: texts.writePrivately, run: () => openChat(author) },
-        (isOwn || isModerator(ownMember(conversation))) && {
+        !left && Boolean(isOwn || rightsOf(conversation).get()?.mayModerate) && {
             icon: 'Trash2',
             label: texts.delete,
             isDanger: true,
-            run: () => confirmAction(texts.deleteForAll, texts.deleteHint, remove),
+            run: () => confirmAction(texts.deleteForAll, texts.deleteHint, () => remove(parts)),
         },
-        !isOwn && { icon: 'Flag', label: texts.report, isDanger: true, run: () => showReport(message) },
+        !isOwn && { icon: 'Flag', label: texts.report, isDanger: true, run: () => showReport(written) },
     ];
     showMenu(
         event,

@@ -1,17 +1,18 @@
-// Photos, videos and files. Their frames have a fixed size, so that nothing moves when they load.
+// Photos, videos and files. A frame has its size from the start, so that nothing moves when it loads.
 
 import { useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { isOwnSite } from '../state/settings.js';
-import { fill, texts } from '../texts/texts.js';
+import { fill, sizeText, texts } from '../texts/texts.js';
 import { classes, Icon } from '../ui/basics.js';
-import { showDialog } from '../ui/dialog.js';
 import { html, useLayoutEffect, useState } from '../vendor/preact.js';
+import { mediaOf, shapeOf } from './media.js';
 import { OutgoingPhoto, useOutgoingPhoto } from './outgoing-photos.js';
-import { mediaOf } from './preview.js';
+import { fileLabel } from './preview.js';
+import { showViewer } from './viewer.js';
 import { VoicePlayer } from './voice.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { Message, Timeline } from '../../client/api.js' */
 
 /** @param {string} url */
 function siteOf(url) {
@@ -22,35 +23,24 @@ function siteOf(url) {
     }
 }
 
-/** @param {string} url @param {string} name */
-function showPhoto(url, name) {
-    const body = () => html`
-        <img src=${url} alt=${name} />
-        <a class="button" href=${url} download=${name} target="_blank" rel="noopener noreferrer">
-            <${Icon} name="Download" />
-            ${texts.download}
-        </a>
-    `;
-    showDialog(texts.photo, body, 'viewer');
-}
-
-/** @param {{file: NonNullable<Message['file']>, message: Message}} props */
-export function Attachment({ file, message }) {
+/** @param {{file: NonNullable<Message['file']>, message: Message, timeline: Timeline}} props */
+export function Attachment({ file, message, timeline }) {
     const photo = useOutgoingPhoto(message.key);
-    const { name, url, progress = 0 } = file;
+    const { name, url, size, progress = 0 } = file;
     const [requested, request] = useState('');
     const [isBroken, setBroken] = useState(false);
     const { state } = useLive(client().status);
     useLayoutEffect(() => setBroken(false), [state, url]);
 
     const media = mediaOf(file);
+    const shape = shapeOf(file);
     const onError = () => setBroken(true);
-    const look = classes('file', { frame: media && media.kind !== 'voice' });
+    const look = classes('file', { frame: shape });
     const describe = (/** @type {unknown} */ detail) => html`
         <${Icon} name=${media?.icon ?? 'FileText'} />
         <span class="row-text">
-            <bdi class="name">${media ? texts[media.kind] : name}</bdi>
-            <small>${detail}</small>
+            <bdi class="name">${fileLabel(file)}</bdi>
+            <small>${detail}${size && url ? ` · ${sizeText(size)}` : ''}</small>
         </span>
     `;
 
@@ -63,33 +53,35 @@ export function Attachment({ file, message }) {
         return html`<div class=${look}>${describe(bar || name)}</div>`;
     }
     const source = isOwnSite(url) ? texts.download : fill(texts.loadFrom, { site: siteOf(url) });
-    if (!media || isBroken) {
-        return html`
-            <a class=${look} href=${url} download=${name} target="_blank" rel="noopener noreferrer">
-                ${describe(isBroken ? texts.cannotShow : source)}
-            </a>
-        `;
-    }
+    const link = () => html`
+        <a class=${look} style=${shape} href=${url} download=${name} target="_blank" rel="noopener noreferrer">
+            ${describe(isBroken ? texts.cannotShow : source)}
+        </a>
+    `;
+    if (!media || isBroken) return link();
     if (!isOwnSite(url) && requested !== url) {
         return html`<button class="file" onClick=${() => request(url)}>${describe(source)}</button>`;
     }
-    if (media.kind === 'voice')
-        return html`<${VoicePlayer} url=${url} onError=${onError} />`;
+    if (!shape) return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${url} onError=${onError} />`;
     if (media.kind === 'video') {
+        // A browser that lacks the picture's codec, such as HEVC, plays the sound without an error.
+        const check = (/** @type {{target: HTMLVideoElement}} */ { target }) => target.videoWidth === 0 && onError();
         return html`
             <video
                 class="frame"
+                style=${shape}
                 src=${url}
                 aria-label=${texts.video}
                 controls
                 playsinline
                 preload="metadata"
+                onLoadedData=${check}
                 onError=${onError}
             />
         `;
     }
     return html`
-        <button class="frame" onClick=${() => showPhoto(url, name)}>
+        <button class="frame" style=${shape} onClick=${() => showViewer(timeline, { key: message.key, url })}>
             <img loading="lazy" decoding="async" src=${url} alt=${texts.photo} onError=${onError} />
         </button>
     `;

@@ -1,5 +1,7 @@
 // One message in the history.
 
+import { beginReply } from '../composer/intent.js';
+import { openGroup } from '../groups/forms.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
@@ -8,38 +10,47 @@ import { explain } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
 import { clockTime } from '../texts/time.js';
 import { Avatar, hueOf } from '../ui/avatar.js';
-import { classes, IconButton } from '../ui/basics.js';
+import { classes, Icon, IconButton } from '../ui/basics.js';
 import { contextGestures, isTouchScreen } from '../ui/input.js';
 import { MenuButton } from '../ui/menu.js';
 import { attempt } from '../ui/toast.js';
 import { html, useMemo } from '../vendor/preact.js';
 import { isAnswerable, showMessageMenu } from './actions.js';
 import { Attachment } from './attachment.js';
+import { filesOf, shapeOf } from './media.js';
 import { DeliveryState, Preview } from './preview.js';
+import { Quotation } from './quotation.js';
 import { Reactions } from './reactions.js';
+import { deliveryOf } from './readers.js';
 import { MessageText } from './text.js';
 
-/** @import { Message } from '../../client/api.js' */
-/** @import { Intent } from './actions.js' */
+/** @import { Message, Timeline } from '../../client/api.js' */
 
 /**
+ * @typedef {object} SharedProps The same for all bubbles of a chat.
+ * @property {Timeline} timeline
+ * @property {boolean} isGroup
+ * @property {boolean} mayWrite
+ * @property {number} memberCount
+ * @property {(reply: Message) => void} onShowOriginal
+ *
  * @typedef {object} BubbleProps
  * @property {Message} message
+ * @property {Message} [caption] The next message, if that is the text for this one's file.
  * @property {Message} [original] The message that it replies to, if that is loaded.
- * @property {boolean} isGroup
  * @property {boolean} isFirst Whether it begins a run of messages by one person.
  * @property {boolean} isTabStop The arrow keys lead from this message to the others.
- * @property {(intent: Intent) => void} onIntent
- * @property {(reply: Message) => void} onShowOriginal
  */
 
-/** @param {BubbleProps} props */
-export function Bubble({ message, original, isGroup, isFirst, isTabStop, onIntent, onShowOriginal }) {
+/** @param {BubbleProps & SharedProps} props */
+export function Bubble(props) {
+    const { message, caption, original, isFirst, isTabStop, timeline, isGroup, mayWrite, memberCount, onShowOriginal } = props;
     const { key, isOwn, replyTo, retracted, error } = message;
     const { name, address } = authorOf(message);
     const showsAuthor = isGroup && isFirst && !isOwn;
-    const openMenu = (/** @type {MouseEvent} */ event) => showMessageMenu(event, message, onIntent);
-    const reply = () => onIntent({ kind: 'reply', message });
+    const [file] = filesOf(message);
+    const openMenu = (/** @type {MouseEvent} */ event) => showMessageMenu(event, message, caption);
+    const reply = () => beginReply(message);
 
     /** @param {MouseEvent & {target: Element}} event */
     function tap(event) {
@@ -47,25 +58,33 @@ export function Bubble({ message, original, isGroup, isFirst, isTabStop, onInten
     }
 
     const draw = () => html`
-        <article class=${classes('message', { own: isOwn, first: isFirst })} data-key=${key}>
+        <article
+            class=${classes('message', { own: isOwn, first: isFirst })}
+            style=${file && shapeOf(file)}
+            data-key=${key}
+            data-caption=${caption?.key}
+        >
             ${showsAuthor && html`<${Avatar} address=${address} name=${name} size="small" />`}
             <div class="message-body">
-                <div class=${classes('bubble', { 'has-file': message.file })} onClick=${tap} ...${contextGestures(openMenu)}>
+                <div class=${classes('bubble', { 'has-file': file })} onClick=${tap} ...${contextGestures(openMenu)}>
                     <bdi class=${showsAuthor ? 'author' : 'unseen'} style=${hueOf(address ?? name)}>${name}</bdi>
+                    ${message.isForwarded && html`<small class="forwarded"><${Icon} name="Forward" />${texts.forwarded}</small>`}
                     ${replyTo && html`
                         <button class="quote" onClick=${() => onShowOriginal(message)}>
-                            <${Quotation} message=${original} text=${replyTo.text} />
+                            <${Quotation} message=${original} replyTo=${replyTo} />
                         </button>
                     `}
-                    <${Content} message=${message} />
-                    <${Stamp} message=${message} />
+                    <${Content} message=${message} caption=${caption} timeline=${timeline} />
+                    <${Stamp} message=${caption ?? message} memberCount=${memberCount} />
                 </div>
-                <${Reactions} message=${message} />
+                <${Reactions} message=${message} mayWrite=${mayWrite} />
+                ${caption && html`<${Reactions} message=${caption} mayWrite=${mayWrite} />`}
                 ${error && html`<${Failure} message=${message} />`}
             </div>
             ${!retracted && html`
                 <div class="message-tools">
                     ${
+                        mayWrite &&
                         isAnswerable(message, isGroup) &&
                         html`<${IconButton} icon="Reply" label=${texts.reply} tabindex="-1" onClick=${reply} />`
                     }
@@ -79,23 +98,16 @@ export function Bubble({ message, original, isGroup, isFirst, isTabStop, onInten
             `}
         </article>
     `;
-    return useMemo(draw, [message, original, isGroup, isFirst, isTabStop, name, onShowOriginal]);
+    return useMemo(draw, [message, caption, original, file, isGroup, isFirst, isTabStop, mayWrite, memberCount, name]);
 }
 
-/** It has two lines with or without the original, so that its height stays. @param {{message?: Message, text?: string}} props */
-export function Quotation({ message, text }) {
-    return html`
-        <bdi class="name">${message ? authorOf(message).name : texts.earlierMessage}</bdi>
-        <span class="detail">
-            ${message ? html`<${Preview} message=${message} />` : text || '…'}
-        </span>
-    `;
-}
-
-/** @param {{message: Message}} props */
-function Content({ message }) {
-    const { retracted, unsupported, file, text } = message;
+/** @param {{message: Message, caption?: Message, timeline: Timeline}} props */
+function Content({ message, caption, timeline }) {
+    const { retracted, unsupported, invitesTo, file, text } = message;
     useLive(client().people.blocked);
+    const invitation =
+        invitesTo &&
+        html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;
     if (retracted || unsupported || hasBlockedNickname(message) || !(file || text)) {
         const hint = unsupported ? { call: texts.callHint, encrypted: texts.unreadable }[unsupported] : retracted?.reason;
         return html`
@@ -103,16 +115,19 @@ function Content({ message }) {
                 <${Preview} message=${message} />
                 ${hint && html`<small>${hint}</small>`}
             </span>
+            ${invitation}
         `;
     }
     return html`
-        ${file && html`<${Attachment} file=${file} message=${message} />`}
-        ${text && html`<${MessageText} message=${message} />`}
+        ${filesOf(message).map((one) => html`<${Attachment} file=${one} message=${message} timeline=${timeline} />`)}
+        ${[message, caption].map((part) => part?.text && html`<${MessageText} message=${part} />`)}
+        ${invitation}
     `;
 }
 
-/** @param {{message: Message}} props */
-function Stamp({ message: { isEdited, isOwn, retracted, time, state } }) {
+/** @param {{message: Message, memberCount: number}} props */
+function Stamp({ message, memberCount }) {
+    const { isEdited, isOwn, retracted, time, state } = message;
     return html`
         <span class="stamp">
             ${
@@ -121,7 +136,7 @@ function Stamp({ message: { isEdited, isOwn, retracted, time, state } }) {
                 html`<span>${texts.edited}</span>`
             }
             <time>${clockTime(time)}</time>
-            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} state=${state} />`}
+            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, memberCount)} />`}
         </span>
     `;
 }

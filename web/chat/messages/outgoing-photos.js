@@ -3,12 +3,14 @@
 import { liveValue, useLive, useObjectUrl } from '../state/live.js';
 import { client } from '../state/session.js';
 import { html } from '../vendor/preact.js';
-import { mediaOf } from './preview.js';
+import { mediaOf, shapeOf } from './media.js';
+
+/** @import { LocalFile } from '../composer/attachments.js' */
 
 /** By the key of their message. */
-const photos = liveValue(/** @type {Record<string, File | undefined>} */ ({}));
+const photos = liveValue(/** @type {Record<string, LocalFile | undefined>} */ ({}));
 
-/** Keeps the photo until the outbox is empty. @param {string} key @param {File} file */
+/** Keeps the photo until the outbox is empty. @param {string} key @param {LocalFile} file */
 export function keepOutgoingPhoto(key, file) {
     if (mediaOf(file)?.kind !== 'photo') return;
     photos.set({ ...photos.get(), [key]: file });
@@ -22,11 +24,11 @@ export function keepOutgoingPhoto(key, file) {
 /** @param {string} key */
 export const useOutgoingPhoto = (key) => useLive(photos)[key];
 
-/** @param {{photo: File, children: unknown}} props */
+/** @param {{photo: LocalFile, children: unknown}} props */
 export function OutgoingPhoto({ photo, children }) {
     return html`
-        <div class="frame">
-            <img src=${useObjectUrl(photo)} alt=${photo.name} />
+        <div class="frame" style=${shapeOf(photo)}>
+            <img src=${useObjectUrl(photo.blob)} alt=${photo.name} />
             ${children}
         </div>
     `;

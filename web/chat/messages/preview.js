@@ -2,20 +2,19 @@
 
 import { hasBlockedNickname } from '../people/blocking.js';
 import { useLive } from '../state/live.js';
-import { nameInGroup } from '../state/members.js';
+import { authorOf, nameInGroup } from '../state/members.js';
+import { nameOf } from '../state/profiles.js';
 import { client } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { Icon } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
+import { mediaOf } from './media.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { FileInfo, Message } from '../../client/api.js' */
 /** @import { IconName } from '../ui/basics.js' */
 
-const FILE_KINDS = /** @type {const} */ ([
-    { kind: 'photo', icon: 'Image', pattern: /\.(avif|bmp|gif|jpe?g|png|webp)$/i },
-    { kind: 'voice', icon: 'Mic', pattern: /\.(aac|flac|m4a|mp3|oga|ogg|opus|wav|weba)$/i },
-    { kind: 'video', icon: 'Video', pattern: /\.(m4v|mov|mp4|webm)$/i },
-]);
+/** XEP-0245 */
+export const ME = '/me ';
 
 /** @type {Record<Message['state'], {icon: IconName, label: keyof typeof texts}>} */
 const STATES = {
@@ -27,19 +26,25 @@ const STATES = {
     unconfirmed: { icon: 'CircleAlert', label: 'unconfirmed' },
 };
 
-/** @param {{name: string}} file */
-export const mediaOf = ({ name }) => FILE_KINDS.find(({ pattern }) => pattern.test(name));
+/** The name of who acts in a message that starts with `/me`. @param {Message} message */
+export const actorOf = (message) => (message.isOwn ? nameOf(client().address) : authorOf(message).name);
+
+/** @param {FileInfo} file */
+export function fileLabel(file) {
+    const kind = mediaOf(file)?.kind;
+    return kind && kind !== 'audio' ? texts[kind] : file.name;
+}
 
 /** @param {Message} message @returns {{icon?: IconName, text: string}} */
 export function previewOf(message) {
-    const { retracted, unsupported, invitesTo, file, text } = message;
+    const { retracted, unsupported, invitesTo, file } = message;
+    const text = message.text.startsWith(ME) ? `${actorOf(message)} ${message.text.slice(ME.length)}` : message.text;
     if (retracted) return { icon: 'Ban', text: retracted.by === 'moderator' ? texts.removedByAdmin : texts.deleted };
     if (hasBlockedNickname(message)) return { icon: 'Ban', text: texts.youBlocked };
     if (unsupported) return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
     if (invitesTo) return { icon: 'Users', text: texts.groupInvitation };
     if (!file) return text ? { text } : { icon: 'Info', text: texts.unknownContent };
-    const media = mediaOf(file);
-    return { icon: media?.icon ?? 'FileText', text: text || (media ? texts[media.kind] : file.name) };
+    return { icon: mediaOf(file)?.icon ?? 'FileText', text: text || fileLabel(file) };
 }
 
 /** @param {{message: Message}} props */
@@ -52,10 +57,10 @@ export function Preview({ message }) {
     `;
 }
 
-/** @param {{state: Message['state']}} props */
-export function DeliveryState({ state }) {
+/** @param {{state: Message['state'], detail?: string}} props */
+export function DeliveryState({ state, detail }) {
     const { icon, label } = STATES[state];
-    return html`<span class="state ${state}"><${Icon} name=${icon} label=${texts[label]} /></span>`;
+    return html`<span class="state ${state}"><${Icon} name=${icon} label=${detail ?? texts[label]} /></span>`;
 }
 
 /** @param {readonly string[]} names @param {{address: string, isGroup: boolean}} chat */

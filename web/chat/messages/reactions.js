@@ -31,7 +31,10 @@ export function QuickReactions({ message, close }) {
 
     /** @param {MouseEvent} event */
     function showMore(event) {
-        pickEmoji(event, react);
+        pickEmoji(event, (emoji, closePicker) => {
+            closePicker();
+            react(emoji);
+        });
         close();
     }
 
@@ -47,8 +50,8 @@ export function QuickReactions({ message, close }) {
     `;
 }
 
-/** @param {{message: Message}} props */
-export function Reactions({ message }) {
+/** @param {{message: Message, mayWrite: boolean}} props */
+export function Reactions({ message, mayWrite }) {
     if (message.reactions.length === 0) return null;
     return html`
         <div class="reactions">
@@ -56,6 +59,7 @@ export function Reactions({ message }) {
                 <button
                     key=${emoji}
                     aria-pressed=${isOwn}
+                    disabled=${!mayWrite}
                     title=${namesOf(senders, message.conversation)}
                     onClick=${() => toggle(message, emoji)}
                 >
@@ -73,8 +77,8 @@ function namesOf(senders, conversation) {
     return senders.map((sender) => (isGroup ? nameInGroup(conversation, sender) : nameOf(sender))).join(', ');
 }
 
-/** @param {Message} message */
-export function showReactions({ reactions, conversation }) {
+/** @param {string} conversation @param {Message['reactions']} reactions */
+export function showReactions(conversation, reactions) {
     const rows = reactions.map(
         ({ emoji, senders }) => html`
             <li class="row">

@@ -1,39 +1,77 @@
-// The text of a message. Web addresses become links and mentions stand out, but nothing is read as markup.
+// The text of a message, with its styling, links and mentions. Nothing in it is read as HTML.
 
+import { openGroup } from '../groups/forms.js';
+import { isAddress, typedAddress } from '../state/address.js';
+import { openChat } from '../state/route.js';
+import { texts } from '../texts/texts.js';
 import { classes } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
+import { findLinks } from './links.js';
+import { actorOf, ME } from './preview.js';
+import { parseStyling } from './styling.js';
 
 /** @import { Message } from '../../client/api.js' */
+/** @import { Link } from './links.js' */
+/** @import { Part, Range } from './styling.js' */
 
-const LINK = /(https?:\/\/[^\s<>"\p{Cf}\u3000-\u303f\uff00-\uff20]+)/u;
-const EMOJI_ONLY = /^(?:\p{Extended_Pictographic}(?:\uFE0F|\p{Emoji_Modifier}|\u200D\p{Extended_Pictographic})* ?){1,3}$/u;
+const EMOJI_ONLY =
+    /^(?:(?:\p{RI}{2}|\p{Extended_Pictographic}(?:\uFE0F|\p{Emoji_Modifier}|\u200D\p{Extended_Pictographic})*) ?){1,3}$/u;
+const RIGHT_TO_LEFT = /[\u0590-\u08FF\uFB1D-\uFDFF\uFE70-\uFEFC]/;
 
-/** The punctuation of the sentence is not part of the link. @param {string} candidate */
-function link(candidate) {
-    const punctuation = candidate.includes('(') ? ".,;:!?'" : ".,;:!?')";
-    let end = candidate.length;
-    while (punctuation.includes(candidate[end - 1])) end--;
-    const url = candidate.slice(0, end);
-    return html`
-        <a href=${url} target="_blank" rel="noopener noreferrer">${url}</a>
-        ${candidate.slice(end)}
-    `;
+/** @param {Link} link @param {string} typed */
+function anchor({ url, isPlace }, typed) {
+    if (!url.startsWith('xmpp:')) {
+        return html`<a href=${url} target="_blank" rel="noopener noreferrer">${isPlace ? `📍 ${texts.place}` : typed}</a>`;
+    }
+    const address = typedAddress(url);
+    if (!isAddress(address)) return typed;
+
+    /** @param {Event} event */
+    function follow(event) {
+        event.preventDefault();
+        if (url.includes('?join')) openGroup(address);
+        else openChat(address);
+    }
+    return html`<a href=${url} onClick=${follow}>${typed}</a>`;
 }
 
 /** @param {string} text */
-const withLinks = (text) => text.split(LINK).map((part, index) => (index % 2 ? link(part) : part));
+function withLinks(text) {
+    const views = [];
+    let position = 0;
+    for (const link of findLinks(text)) {
+        views.push(text.slice(position, link.start), anchor(link, text.slice(link.start, link.end)));
+        position = link.end;
+    }
+    return [...views, text.slice(position)];
+}
+
+/** @param {Message} message @param {Range} range */
+function withMentions({ text, mentions }, [position, end]) {
+    const views = [];
+    for (const mention of mentions) {
+        if (mention.start < position || mention.end > end) continue;
+        const name = text.slice(mention.start, mention.end);
+        views.push(withLinks(text.slice(position, mention.start)), html`<b class="mention">${name}</b>`);
+        position = mention.end;
+    }
+    return [...views, ...withLinks(text.slice(position, end))];
+}
+
+/** @param {Message} message @param {Part[]} parts @returns {unknown[]} */
+function draw(message, parts) {
+    return parts.flatMap((part) => {
+        if (part === '\n') return part;
+        if ('tag' in part) return html`<${part.tag}>${draw(message, part.parts)}<//>`;
+        return part.isLiteral ? message.text.slice(...part.range) : withMentions(message, part.range);
+    });
+}
 
 /** @param {{message: Message}} props */
-export function MessageText({ message: { text, mentions } }) {
-    const parts = [];
-    let position = 0;
-    for (const { start, end } of mentions) {
-        parts.push(
-            withLinks(text.slice(position, start)),
-            html`<b class="mention">${text.slice(start, end)}</b>`,
-        );
-        position = end;
-    }
-    parts.push(withLinks(text.slice(position)));
-    return html`<span class=${classes('text', { 'large-emoji': EMOJI_ONLY.test(text) })} dir="auto">${parts}</span>`;
+export function MessageText({ message }) {
+    const { text, isUnstyled } = message;
+    const start = text.startsWith(ME) ? ME.length : 0;
+    const content = isUnstyled ? withMentions(message, [start, text.length]) : draw(message, parseStyling(text, start));
+    const look = classes('text', { 'large-emoji': EMOJI_ONLY.test(text), 'two-way': RIGHT_TO_LEFT.test(text), 'me': start });
+    return html`<div class=${look} dir="auto">${start > 0 && html`<b>${actorOf(message)} </b>`}${content}</div>`;
 }

@@ -11,7 +11,7 @@ import { SearchField } from '../ui/form.js';
 import { html, useState } from '../vendor/preact.js';
 import { Person } from './person.js';
 
-/** @typedef {{address: string, name?: string}} Found */
+/** @typedef {{address: string, name?: string, isGroup?: boolean}} Found */
 
 export const SEARCH_DELAY_MS = 250;
 
@@ -71,11 +71,19 @@ export function NobodyFound({ query, isLoading, onTry }) {
     `;
 }
 
-/** @param {{selected: Found[], onChange(selected: Found[]): void, excluded?: (string | undefined)[]}} props */
-export function PeoplePicker({ selected, onChange, excluded = [] }) {
+/**
+ * @param {object} props
+ * @param {Found[]} props.selected
+ * @param {(selected: Found[]) => void} props.onChange
+ * @param {readonly (string | undefined)[]} [props.excluded]
+ * @param {readonly Found[]} [props.chats] They are offered before the people.
+ */
+export function PeoplePicker({ selected, onChange, excluded = [], chats }) {
     const [query, setQuery] = useState('');
     const { found, isLoading } = usePeople(query.trim());
-    const offered = found.filter(({ address }) => !excluded.includes(address));
+    const first = chats?.filter(({ address, name }) => matchesName(nameOf(address, name), query.trim())) ?? [];
+    const others = found.filter((person) => !first.some(({ address }) => address === person.address));
+    const offered = [...first, ...others].filter(({ address }) => !excluded.includes(address));
     const isSelected = (/** @type {Found} */ person) => selected.some(({ address }) => address === person.address);
 
     /** @param {Found} person */
@@ -86,10 +94,10 @@ export function PeoplePicker({ selected, onChange, excluded = [] }) {
 
     return html`
         <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} />
-        <div class="picker" role="group" aria-label=${texts.members}>
+        <div class="picker" role="group" aria-label=${chats ? texts.chats : texts.members}>
             ${offered.map((person) => html`
                 <label key=${person.address} class="row">
-                    <${Person} ...${person} />
+                    <${Person} ...${person} detail=${person.isGroup ? texts.group : undefined} />
                     <input type="checkbox" checked=${isSelected(person)} onChange=${() => toggle(person)} />
                 </label>
             `)}

@@ -1,15 +1,18 @@
 // Links that create an account for somebody new.
 
 import { isLocal } from '../state/address.js';
-import { liveValue } from '../state/live.js';
+import { liveValue, useLoaded } from '../state/live.js';
 import { nameOf } from '../state/profiles.js';
-import { client } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { Icon } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { copyText } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
+
+/** Each costs a request for its members. */
+const GROUPS_MAX = 30;
 
 export const mayInvite = liveValue(false);
 
@@ -22,15 +25,23 @@ export function showInvitation(group) {
     showDialog(texts.invite, () => html`<${Invitation} group=${group} />`);
 }
 
+/** @param {string} preferred */
+async function groupsToInviteTo(preferred) {
+    const { conversations, groups } = client();
+    const local = conversations.get()?.filter(({ address, isGroup, left }) => isGroup && !left && isLocal(address)) ?? [];
+    const recent = local.slice(0, GROUPS_MAX).map(({ address }) => address);
+    const rights = await Promise.all(recent.map((address) => groups.rights(address).catch(console.warn)));
+    return local.filter(({ address }, index) => address === preferred || rights[index]?.mayInvite);
+}
+
 /** Links count against the user's limit, so none is created before the user asks. @param {{group?: string}} props */
 function Invitation({ group = '' }) {
     const [link, setLink] = useState('');
     const [chosen, choose] = useState(group);
+    const { value: groups = group ? [summaryOf(group)] : [] } = useLoaded(() => groupsToInviteTo(group), []);
     if (link)
         return html`<${InvitationLink} url=${link} />`;
 
-    const conversations = client().conversations.get() ?? [];
-    const groups = conversations.filter(({ address, isGroup, left }) => isGroup && !left && isLocal(address));
     const create = async () => setLink(await client().people.invitationLink({ group: chosen || undefined }));
     return html`
         <${Form} action=${texts.createLink} errors=${{ 'not-allowed': 'inviteFailed' }} onSubmit=${create}>

@@ -7,6 +7,7 @@ import { Avatar } from '../ui/avatar.js';
 import { IconButton } from '../ui/basics.js';
 import { showDialog } from '../ui/dialog.js';
 import { FileButton, Form, NameField } from '../ui/form.js';
+import { decodePicture, encodePicture, newCanvas } from '../ui/pictures.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
 
@@ -30,14 +31,12 @@ export function Person({ address = '', name: known, detail = address, isGroup })
 
 /** Cuts the central square out of a photo, and makes it small enough for a profile. @param {File} file */
 async function squarePicture(file) {
-    const image = await createImageBitmap(file).catch(() => Promise.reject(new ExplainedError(texts.notAPicture)));
-    const canvas = new OffscreenCanvas(PICTURE_PIXELS, PICTURE_PIXELS);
-    const context = /** @type {OffscreenCanvasRenderingContext2D} */ (canvas.getContext('2d'));
+    const image = await decodePicture(file).catch(() => Promise.reject(new ExplainedError(texts.notAPicture)));
+    const context = newCanvas(PICTURE_PIXELS, PICTURE_PIXELS);
     context.fillStyle = 'white';
     context.fillRect(0, 0, PICTURE_PIXELS, PICTURE_PIXELS);
 
     const side = Math.min(image.width, image.height);
-    context.imageSmoothingQuality = 'high';
     context.drawImage(
         image,
         (image.width - side) / 2,
@@ -49,7 +48,7 @@ async function squarePicture(file) {
         PICTURE_PIXELS,
         PICTURE_PIXELS,
     );
-    return canvas.convertToBlob({ type: 'image/jpeg', quality: 0.85 });
+    return encodePicture(context, 'image/jpeg');
 }
 
 /** @param {string} current @param {SaveProfile} save */

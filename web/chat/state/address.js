@@ -10,10 +10,12 @@ export const domainOf = (address) => address.split('/')[0].replace(/.*@/, '');
 
 /** Also accepts a link such as `xmpp:club@example.org?join`. @param {string} text */
 export function typedAddress(text) {
-    return text
-        .trim()
-        .replace(/^xmpp:|\?.*$/g, '')
-        .toLowerCase();
+    const address = text.trim().replace(/^xmpp:|\?.*$/g, '');
+    try {
+        return (text.startsWith('xmpp:') ? decodeURIComponent(address) : address).toLowerCase();
+    } catch {
+        return address.toLowerCase();
+    }
 }
 
 /** Whether the address belongs to the user's host or one of its services. @param {string} address */

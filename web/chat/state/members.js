@@ -6,13 +6,16 @@ import { liveValue } from './live.js';
 import { nameOf } from './profiles.js';
 import { client, perAddress, summaryOf } from './session.js';
 
-/** @import { Member, Message } from '../../client/api.js' */
+/** @import { GroupRights, Member, MemberRights, Message } from '../../client/api.js' */
 
-export const membersOf = perAddress(() => liveValue(/** @type {Member[]} */ ([])));
+export const membersOf = perAddress(() => liveValue(/** @type {(Member & MemberRights)[]} */ ([])));
+export const rightsOf = perAddress(() => liveValue(/** @type {GroupRights | undefined} */ (undefined)));
 
 /** @param {string} group */
 export async function loadMembers(group) {
-    membersOf(group).set(await client().groups.members(group));
+    const [members, rights] = await Promise.all([client().groups.members(group), client().groups.rights(group)]);
+    rightsOf(group).set(rights);
+    membersOf(group).set(members);
 }
 
 /** @param {Member} member */
@@ -26,6 +29,13 @@ export const ownMember = (group) => membersOf(group).get().find(isSelf);
 
 /** @param {Member | undefined} member */
 export const isModerator = (member) => member?.role === 'owner' || member?.role === 'admin';
+
+/** The key of the text that says why the user cannot write in this chat. @param {string} address */
+export function obstacleIn(address) {
+    if (client().people.blocked.get().includes(address)) return 'youBlocked';
+    if (summaryOf(address).left) return 'notMember';
+    return ownMember(address)?.isMuted ? 'youAreMuted' : undefined;
+}
 
 /** A remote group can claim any address for its senders, so those keep their nicknames. @param {Message} message */
 export function authorOf({ conversation, sender, nickname, isOwn }) {

@@ -21,6 +21,7 @@ const GENERAL = {
     'remote-server-not-found': 'noSuchAddress',
     'remote-server-timeout': 'noSuchAddress',
     'resource-constraint': 'limitReached',
+    'last-owner': 'lastOwner',
     'too-large': 'tooLarge',
     'upload-failed': 'uploadFailed',
     unconfirmed: 'mayHaveArrived',

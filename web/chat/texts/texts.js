@@ -5,15 +5,15 @@ import { ENGLISH } from './english.js';
 const LANGUAGES = ['en', 'de', 'es', 'fr', 'zh'];
 
 export const LOCALE = navigator.languages.find((tag) => LANGUAGES.includes(tag.split('-')[0]) && !tag.includes('@')) ?? 'en';
+export const LANGUAGE = LOCALE.split('-')[0];
 export const texts = { ...ENGLISH };
 
 export async function loadLanguage() {
-    const [language] = LOCALE.split('-');
-    if (language === 'en') return;
+    if (LANGUAGE === 'en') return;
     try {
-        const response = await fetch(`texts/${language}.json`);
+        const response = await fetch(`texts/${LANGUAGE}.json`);
         Object.assign(texts, await response.json());
-        document.documentElement.lang = language;
+        document.documentElement.lang = LANGUAGE;
         document.title = texts.title;
     } catch (error) {
         console.warn('The page stays in English.', error);
@@ -22,3 +22,9 @@ export async function loadLanguage() {
 
 /** Replaces placeholders such as `{name}`. @param {string} text @param {Record<string, string | number>} values */
 export const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, key) => String(values[key]));
+
+/** @param {number} bytes */
+export function sizeText(bytes) {
+    const [unit, size] = bytes < 1e6 ? ['kilobyte', Math.ceil(bytes / 1e3)] : ['megabyte', bytes / 1e6];
+    return size.toLocaleString(LOCALE, { style: 'unit', unit, maximumFractionDigits: size < 10 ? 1 : 0 });
+}

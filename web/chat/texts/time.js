@@ -1,8 +1,11 @@
 // Dates, times and durations in the user's language.
 
+import { useLayoutEffect, useState } from '../vendor/preact.js';
 import { LOCALE, texts } from './texts.js';
 
 const DAY_MS = 86_400_000;
+/** One long timer would be late after the device has slept. */
+const DAY_CHECK_MS = 10_000;
 const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: 'short' });
 const WEEKDAY = new Intl.DateTimeFormat(LOCALE, { weekday: 'long' });
 const SHORT_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'short' });
@@ -10,6 +13,14 @@ const LONG_DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: 'long' });
 
 /** @param {number} time */
 export const startOfDay = (time) => new Date(time).setHours(0, 0, 0, 0);
+
+export function useRedrawAtMidnight() {
+    const [, setDay] = useState(startOfDay(Date.now()));
+    useLayoutEffect(() => {
+        const timer = setInterval(() => setDay(startOfDay(Date.now())), DAY_CHECK_MS);
+        return () => clearInterval(timer);
+    }, []);
+}
 
 /** @param {number} time */
 const daysAgo = (time) => Math.round((startOfDay(Date.now()) - startOfDay(time)) / DAY_MS);

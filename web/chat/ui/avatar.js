@@ -16,8 +16,8 @@ export function hueOf(text) {
 
 /** @param {string} name */
 function initials(name) {
-    const letters = name.match(/(?<=^|\s)[\p{L}\p{N}]/gu) ?? [...name].slice(0, 1);
-    return letters.slice(0, 2).join('').toUpperCase();
+    const letters = name.split(/\s/).flatMap((word) => word.match(/^[\p{L}\p{N}]/u) ?? []);
+    return (letters.slice(0, 2).join('') || [...name].slice(0, 1).join('')).toUpperCase();
 }
 
 /** @param {{address?: string, name: string, isGroup?: boolean, size?: 'small' | 'medium' | 'large'}} props */

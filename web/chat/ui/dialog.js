@@ -11,7 +11,7 @@ import { showOverlay } from './overlays.js';
 /**
  * @param {string} title
  * @param {(close: () => void) => View} body
- * @param {'compact' | 'tall' | 'drawer' | 'viewer'} [shape]
+ * @param {'compact' | 'tall' | 'drawer'} [shape]
  */
 export function showDialog(title, body, shape = 'compact') {
     showOverlay({

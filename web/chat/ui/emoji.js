@@ -1,60 +1,127 @@
-// The emoji picker. It lists ranges of Unicode, so it needs no data file.
+// The emoji picker. Its data is loaded when it first opens.
 
-import { texts } from '../texts/texts.js';
-import { html, useState } from '../vendor/preact.js';
-import { arrowKeys } from './input.js';
+import { useLoaded } from '../state/live.js';
+import { matchesName } from '../state/profiles.js';
+import { session } from '../state/session.js';
+import { fill, LANGUAGE, texts } from '../texts/texts.js';
+import { html, useMemo, useState } from '../vendor/preact.js';
+import { Placeholder, Spinner } from './basics.js';
+import { SearchField } from './form.js';
+import { arrowKeys, isTouchScreen } from './input.js';
 import { pointOf } from './menu.js';
 import { showOverlay } from './overlays.js';
 
+/** @typedef {[emoji: string, name: string, words: string, ...tones: string[]]} Entry See web/bundle/emoji.js. */
+
 const COLUMNS = 8;
-const CATEGORIES = /** @type {const} */ ([
-    { name: 'smileys', sign: '😀', ranges: '😀-😷 🙁-🙄 🤐-🤗 🤠-🤥 🤧-🤯 🥰-🥶 🥺 😸-🙀 🙈-🙊 👻 💀 💩' },
-    { name: 'gestures', sign: '👍', ranges: '👆-👐 🙏 🙌 💪 ✊-✍ 🤘-🤟 👀 🙅-🙇 🙋 🤦 🤷 👦-👸 💃 🎅' },
-    { name: 'nature', sign: '🐻', ranges: '🐭-🐾 🐀-🐬 🦁-🦔 🌱-🌵 🌷-🍄 ☀-☃ ❄ 🌈 🌊 🌙' },
-    { name: 'food', sign: '🍎', ranges: '🍅-🍿 🥐-🥨 🌭-🌯 ☕ 🥂' },
-    { name: 'activities', sign: '🎉', ranges: '🎀-🎓 🧧 ⚽ 🎠-🏊 📷 📚 📱 💻' },
-    { name: 'travel', sign: '🚗', ranges: '🚀-🚨 🚲 ✈ ⛵ 🏔-🏰 🌍' },
-    { name: 'symbols', sign: '❤️', ranges: '❤ 🧡 💋-💟 💡-💨 💯 🔥 ✨ ⭐ ✅ ❌ ❓ ❗ ⚠ ⏰ 🔑' },
+const RECENT_MAX = 32;
+const RESULTS_MAX = 160;
+const STORAGE_KEY = 'eiderEmoji';
+/** After the recent ones, in the order of the data. */
+const TABS = /** @type {const} */ ([
+    ['recent', '🕘'], ['smileys', '😀'], ['gestures', '👍'], ['nature', '🐻'], ['food', '🍎'],
+    ['activities', '⚽'], ['travel', '🚗'], ['objects', '💡'], ['symbols', '🔣'], ['flags', '🏁'],
 ]);
+const TONES = ['✋', '✋🏻', '✋🏼', '✋🏽', '✋🏾', '✋🏿'];
 const moveFocus = arrowKeys('button', { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -COLUMNS, ArrowDown: COLUMNS });
 
-/** @param {string} range */
-function expand(range) {
-    const [first, last = first] = range.split('-').map((emoji) => emoji.codePointAt(0) ?? 0);
-    const characters = Array.from({ length: last - first + 1 }, (_, offset) => String.fromCodePoint(first + offset));
-    return characters.map((character) => (/\p{Emoji_Presentation}/u.test(character) ? character : `${character}\uFE0F`));
+/** @type {Entry[][] | undefined} */
+let catalogue;
+/** `recent` has the emoji without their skin tones. @type {{recent: string[], tone: number} | undefined} */
+let habits;
+session.subscribe(() => (habits = undefined));
+
+async function loadCatalogue() {
+    return (catalogue ??= /** @type {Entry[][]} */ (await (await fetch(`vendor/emoji-${LANGUAGE}.json`)).json()));
 }
+
+function currentHabits() {
+    const stored = () => session.get()?.isTrusted && JSON.parse(localStorage.getItem(STORAGE_KEY) ?? 'null');
+    return (habits ??= /** @type {NonNullable<typeof habits>} */ (stored() || { recent: [], tone: 0 }));
+}
+
+/** @param {Partial<NonNullable<typeof habits>>} changes */
+function remember(changes) {
+    habits = { ...currentHabits(), ...changes };
+    if (session.get()?.isTrusted) localStorage.setItem(STORAGE_KEY, JSON.stringify(habits));
+}
+
+export const forgetEmoji = () => localStorage.removeItem(STORAGE_KEY);
+
+/** Those with the words in their name come first. @param {Entry[]} all @param {string} query */
+function search(all, query) {
+    const found = all.filter(([, name, words]) => matchesName(`${name} ${words}`, query));
+    return [...new Set([...found.filter(([, name]) => matchesName(name, query)), ...found])].slice(0, RESULTS_MAX);
+}
+
+/** @param {string} label @param {string} sign @param {boolean} isChosen @param {() => void} choose */
+const choice = (label, sign, isChosen, choose) =>
+    html`<button aria-label=${label} title=${label} aria-pressed=${isChosen} onClick=${choose}>${sign}</button>`;
 
 /** @param {{onPick(emoji: string): void}} props */
 function EmojiPicker({ onPick }) {
-    const [selected, select] = useState(0);
-    const emojis = CATEGORIES[selected].ranges.split(' ').flatMap(expand);
+    const { value: tabs = catalogue, error } = useLoaded(loadCatalogue, []);
+    // The order stays while the picker is open.
+    const { recent } = useMemo(currentHabits, []);
+    const [tone, setTone] = useState(currentHabits().tone);
+    const [selected, select] = useState(recent.length > 0 ? 0 : 1);
+    const [query, setQuery] = useState('');
+
+    const all = tabs?.flat() ?? [];
+    const recentEntries = recent.flatMap((one) => all.filter(([emoji]) => emoji === one));
+    const entries = query.trim() ? search(all, query.trim()) : ([recentEntries, ...(tabs ?? [])][selected] ?? []);
+
+    /** @param {Entry} entry */
+    function button([plain, name, , ...tones]) {
+        const emoji = tones[tone - 1] ?? plain;
+        const pick = () => {
+            remember({ recent: [...new Set([plain, ...currentHabits().recent])].slice(0, RECENT_MAX) });
+            onPick(emoji);
+        };
+        return html`<button aria-label=${name} title=${name} onClick=${pick}>${emoji}</button>`;
+    }
+
+    /** @param {readonly [keyof typeof texts, string]} tab @param {number} index */
+    function tabButton([name, sign], index) {
+        const show = () => {
+            select(index);
+            setQuery('');
+        };
+        return choice(texts[name], sign, index === selected && !query, show);
+    }
+
+    /** @param {string} sign @param {number} index */
+    function toneButton(sign, index) {
+        const choose = () => {
+            setTone(index);
+            remember({ tone: index });
+        };
+        return choice(fill(texts.skinTone, { number: index + 1 }), sign, index === tone, choose);
+    }
+
+    const notice = html`<${Placeholder} icon="Search" text=${error ? texts.unreachable : texts.noEmoji} />`;
     return html`
-        <div class="emoji-tabs">
-            ${CATEGORIES.map(({ name, sign }, index) => html`
-                <button aria-label=${texts[name]} aria-pressed=${index === selected} onClick=${() => select(index)}>
-                    ${sign}
-                </button>
-            `)}
+        <div class="emoji-tabs">${TABS.map(tabButton)}</div>
+        <${SearchField} label=${texts.searchEmoji} value=${query} onChange=${setQuery} autofocus=${!isTouchScreen()} />
+        <div key="${selected} ${query}" class="emoji-grid" onKeyDown=${moveFocus}>
+            ${entries.map(button)}
+            ${entries.length === 0 && (tabs || error ? notice : html`<${Spinner} />`)}
         </div>
-        <div key=${selected} class="emoji-grid" onKeyDown=${moveFocus}>
-            ${emojis.map((emoji) => html`<button onClick=${() => onPick(emoji)}>${emoji}</button>`)}
-        </div>
+        <div class="emoji-tabs tones">${TONES.map(toneButton)}</div>
     `;
 }
 
-/** @param {MouseEvent} event @param {(emoji: string) => void} onPick */
-export function pickEmoji(event, onPick) {
+/**
+ * @param {MouseEvent} event
+ * @param {(emoji: string, close: () => void) => void} onPick
+ * @param {() => void} [onClosed]
+ */
+export function pickEmoji(event, onPick, onClosed) {
     showOverlay({
         label: texts.emoji,
-        look: 'popup',
+        look: 'popup emoji-picker',
         at: pointOf(event),
-        content(close) {
-            const pick = (/** @type {string} */ emoji) => {
-                close();
-                onPick(emoji);
-            };
-            return html`<${EmojiPicker} onPick=${pick} />`;
-        },
+        onClosed,
+        content: (close) => html`<${EmojiPicker} onPick=${(/** @type {string} */ emoji) => onPick(emoji, close)} />`,
     });
 }

@@ -9,7 +9,7 @@ import { isComposing, isTouchScreen } from './input.js';
 /** @import { Explanations } from '../texts/errors.js' */
 /** @import { IconName } from './basics.js' */
 
-const RESULTS = ':is(.picker, .sidebar-content) :is(.row, .button)';
+const RESULTS = ':is(.picker, .sidebar-content) :is(.row, .button), .emoji-grid button';
 
 /**
  * @param {object} props

@@ -13,6 +13,7 @@ import { Toast } from './toast.js';
  * @property {string} label
  * @property {string} look
  * @property {(close: () => void) => View} content
+ * @property {() => void} [onClosed] It runs once the page can take the focus again.
  * @property {{x: number, y: number}} [at] The point beside which it opens, instead of in the centre.
  */
 
@@ -51,6 +52,7 @@ function Modal({ overlay, isTop }) {
     function close() {
         element.current?.close();
         stack.set(stack.get().filter((other) => other !== overlay));
+        overlay.onClosed?.();
     }
 
     return html`

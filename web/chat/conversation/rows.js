@@ -1,0 +1,101 @@
+// Arranges messages as rows: lines for days and unread messages, albums, and bubbles with their captions.
+
+import { EventLine } from '../groups/events.js';
+import { Bubble } from '../messages/bubble.js';
+import { filesOf, isOwnPhoto, mediaOf } from '../messages/media.js';
+import { authorOf } from '../state/members.js';
+import { dayName, startOfDay } from '../texts/time.js';
+import { Avatar, hueOf } from '../ui/avatar.js';
+import { classes } from '../ui/basics.js';
+import { html } from '../vendor/preact.js';
+
+/** @import { Message } from '../../client/api.js' */
+/** @import { SharedProps } from '../messages/bubble.js' */
+
+/** A pause of this length begins a new run of bubbles. */
+const RUN_MS = 300_000;
+/** How far an album is followed beyond the drawn range. A cut one would rearrange itself while the user scrolls. */
+const ALBUM_OVERHANG_MAX = 100;
+
+/** @param {Message | undefined} previous @param {Message} message */
+function isSameRun(previous, { isOwn, nickname, sender, time }) {
+    if (!previous || previous.event || startOfDay(previous.time) !== startOfDay(time)) return false;
+    const isSameAuthor = previous.isOwn === isOwn && (isOwn || (previous.nickname === nickname && previous.sender === sender));
+    return isSameAuthor && time - previous.time < RUN_MS;
+}
+
+/** Whether it is only a photo. @param {Message | undefined} message */
+function isTile(message) {
+    if (!message?.file || message.text || message.replyTo || message.error || message.isForwarded) return false;
+    const { file } = message;
+    return filesOf(message).length === 1 && (file.url ? isOwnPhoto(file) : mediaOf(file)?.kind === 'photo');
+}
+
+/** A caption that has failed by itself needs its own bubble for the error. @param {Message} message @param {Message} [next] */
+const captionIn = (message, next) => (next?.captionOf === message.key && (message.error || !next.error) ? next : undefined);
+
+/**
+ * @param {readonly Message[]} messages
+ * @param {{start: number, end: number}} range
+ * @param {{key: string, label: string}} firstUnread
+ * @param {SharedProps} shared
+ */
+export function rows(messages, { start, end }, firstUnread, shared) {
+    const continuesAlbum = (/** @type {number} */ index) => {
+        const [previous, message] = [messages[index - 1], messages[index]];
+        return isTile(message) && isTile(previous) && isSameRun(previous, message) && message.key !== firstUnread.key;
+    };
+    let first = start;
+    while (first > start - ALBUM_OVERHANG_MAX && continuesAlbum(first)) first--;
+
+    const tabStop = messages.slice(first, end).filter(({ retracted, event }) => !retracted && !event).at(-1);
+    /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] */
+    const bubble = (message, isFirst, caption) => html`
+        <${Bubble}
+            key=${message.key}
+            original=${message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key)}
+            isTabStop=${(caption ?? message) === tabStop}
+            ...${{ message, caption, isFirst, ...shared }}
+        />
+    `;
+
+    const views = [];
+    for (let index = first, next = first + 1; index < end; index = next++) {
+        const [previous, message] = [messages[index - 1], messages[index]];
+        const { key, time, isOwn } = message;
+        while (next < end && continuesAlbum(next)) next++;
+        const tiles = messages.slice(index, next);
+        const caption = tiles.length === 1 ? captionIn(message, messages[next]) : undefined;
+        if (caption) next++;
+
+        if (!previous || startOfDay(previous.time) !== startOfDay(time)) {
+            views.push(html`<h3 key="day ${key}" class="day">${dayName(time)}</h3>`);
+        }
+        const isFirstUnread = key === firstUnread.key || caption?.key === firstUnread.key;
+        if (isFirstUnread) views.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
+
+        const isFirst = isFirstUnread || !isSameRun(previous, message);
+        if (message.event) {
+            views.push(html`<${EventLine} key=${key} message=${message} />`);
+        } else if (tiles.length === 1) {
+            views.push(bubble(message, isFirst, caption));
+        } else {
+            views.push(html`
+                <div key="album ${key}" class=${classes('album', { own: isOwn, first: isFirst })}>
+                    ${shared.isGroup && isFirst && !isOwn && html`<${AlbumAuthor} message=${message} />`}
+                    ${tiles.map((tile) => bubble(tile, false))}
+                </div>
+            `);
+        }
+    }
+    return views;
+}
+
+/** Each photo names its sender to a screen reader. @param {{message: Message}} props */
+function AlbumAuthor({ message }) {
+    const { name, address } = authorOf(message);
+    return html`
+        <${Avatar} address=${address} name=${name} size="small" />
+        <bdi class="author" style=${hueOf(address ?? name)} aria-hidden="true">${name}</bdi>
+    `;
+}

@@ -1,0 +1,25 @@
+// The message that a reply answers. It has two lines with or without the original, so that its height stays.
+
+import { useLive } from '../state/live.js';
+import { authorOf } from '../state/members.js';
+import { client } from '../state/session.js';
+import { texts } from '../texts/texts.js';
+import { html } from '../vendor/preact.js';
+import { filesOf, isOwnPhoto } from './media.js';
+import { Preview } from './preview.js';
+
+/** @import { Message } from '../../client/api.js' */
+
+/** @param {{message?: Message, replyTo?: Message['replyTo'], title?: string}} props `replyTo` stands in for a missing message. */
+export function Quotation({ message, replyTo, title }) {
+    useLive(client().people.blocked);
+    const photo = message && filesOf(message).find(isOwnPhoto);
+    const quoted = replyTo?.isRetracted ? texts.deleted : replyTo?.text || '…';
+    return html`
+        <span class="row-text">
+            <bdi class="name">${title || (message ? authorOf(message).name : texts.earlierMessage)}</bdi>
+            <span class="detail">${message ? html`<${Preview} message=${message} />` : quoted}</span>
+        </span>
+        ${photo && html`<img loading="lazy" src=${photo.url} alt="" />`}
+    `;
+}
