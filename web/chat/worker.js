@@ -12,14 +12,27 @@
 
 const worker = /** @type {Scope} */ (/** @type {unknown} */ (self));
 
-worker.addEventListener('push', (event) => {
-    const { type, tag, title, body, chat, chat_type, badge } = event.data.json();
+/** @param {Payload} payload */
+async function show({ type, tag, title, body, chat, chat_type, badge }) {
     const silent = type === 'edit' || type === 'retraction';
     // An invitation comes from a room that the user has not joined yet.
     const data = chat && type !== 'invitation' ? { jid: chat, isRoom: chat_type === 'groupchat' } : null;
+    // Safari does not replace a notification by its tag, and those of an open page have another tag.
+    for (const shown of await worker.registration.getNotifications().catch(() => [])) {
+        if (shown.tag === tag || (data && shown.data?.jid === chat)) shown.close();
+    }
     const options = { body, tag, silent, renotify: !silent, icon: 'icon.png', data };
-    event.waitUntil(worker.registration.showNotification(title ?? location.hostname, options));
-    if (badge !== undefined) navigator.setAppBadge?.(badge);
+    await worker.registration.showNotification(title ?? location.hostname, options);
+    if (badge !== undefined) await navigator.setAppBadge?.(badge);
+}
+
+/** A notification must be shown before the next push can close it. */
+let turn = Promise.resolve();
+
+worker.addEventListener('push', (event) => {
+    const payload = event.data.json();
+    turn = turn.then(() => show(payload)).catch(console.warn);
+    event.waitUntil(turn);
 });
 
 /** @param {{jid: string, isRoom: boolean} | null} chat */

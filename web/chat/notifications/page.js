@@ -7,7 +7,7 @@ import { nameOf } from '../state/profiles.js';
 import { client, session, summaryOf } from '../state/session.js';
 import { fill, texts } from '../texts/texts.js';
 import { useLayoutEffect } from '../vendor/preact.js';
-import { subscribeToPush, workerReady } from './push.js';
+import { closeNotifications, inTurn, subscribeToPush } from './push.js';
 
 /** @import { Message } from '../../client/api.js' */
 
@@ -24,7 +24,11 @@ async function notify(title, options) {
     // The system keeps notifications after the user of a shared computer has left.
     if (!session.get()?.isTrusted) return;
 
-    await (await workerReady)?.showNotification(title, { icon: 'icon.png', ...options });
+    await inTurn(async (worker) => {
+        // Safari does not replace a notification by its tag.
+        for (const shown of await worker.getNotifications({ tag: options.tag })) shown.close();
+        await worker.showNotification(title, { icon: 'icon.png', ...options });
+    });
 }
 
 /** @param {Message} message */
@@ -45,7 +49,9 @@ function watchInvitations() {
         for (const { group, name, from } of current) {
             // The group's name arrives later, and replaces the first notification silently.
             if (known.some((other) => other.group === group && other.name === name)) continue;
-            notify(name ?? texts.group, { body: fill(texts.invitedBy, { name: nameOf(from) }), tag: group }).catch(console.warn);
+            const body = fill(texts.invitedBy, { name: nameOf(from) });
+            const silent = known.some((other) => other.group === group);
+            notify(name ?? texts.group, { body, tag: group, silent }).catch(console.warn);
         }
         known = current;
     });
@@ -66,6 +72,7 @@ function watchContactRequests() {
 
 export function useNotifications() {
     useLayoutEffect(() => client().onMessage((message) => notifyOfMessage(message).catch(console.warn)), []);
+    useLayoutEffect(() => client().onRetraction((chat) => closeNotifications(chat).catch(console.warn)), []);
     useLayoutEffect(watchInvitations, []);
     useLayoutEffect(watchContactRequests, []);
     const { value: permission } = useLoaded(() => navigator.permissions.query({ name: 'notifications' }), []);

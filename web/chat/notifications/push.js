@@ -2,7 +2,7 @@
 
 import { liveValue, useLive, useRedraw } from '../state/live.js';
 import { client, session } from '../state/session.js';
-import { texts } from '../texts/texts.js';
+import { fill, texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
@@ -10,10 +10,22 @@ import { html } from '../vendor/preact.js';
 const DISMISSED = 'eiderDismissedOffer';
 
 /** The registration fails if the browser does not trust the certificate. */
-export const workerReady = navigator.serviceWorker?.register('worker.js').then(
+const workerReady = navigator.serviceWorker?.register('worker.js').then(
     () => navigator.serviceWorker.ready,
     () => undefined,
 );
+
+let turn = Promise.resolve();
+
+/**
+ * A notification must be shown before a retraction can close it.
+ * @param {(worker: ServiceWorkerRegistration) => Promise<void>} work
+ */
+export function inTurn(work) {
+    const done = turn.then(() => workerReady).then((worker) => worker?.getNotifications && work(worker));
+    turn = done.catch(() => {});
+    return done;
+}
 
 /** The key of the text that says what notifications still need. */
 const obstacle = liveValue(/** @type {keyof typeof texts | undefined} */ (undefined));
@@ -25,9 +37,11 @@ export async function subscribeToPush() {
 
 async function subscribe() {
     const { push } = client();
-    const manager = (await workerReady)?.pushManager;
+    const worker = await workerReady;
+    if ('serviceWorker' in navigator && !worker) return 'notifyUntrusted';
+    const manager = worker?.pushManager;
     // Safari on iOS offers push only to pages on the home screen.
-    if (!manager) return 'standalone' in navigator && !navigator.standalone ? 'install' : undefined;
+    if (!manager) return 'standalone' in navigator && !navigator.standalone ? 'install' : 'notifyFailed';
     if (Notification.permission === 'denied') return 'notifyDenied';
     if (Notification.permission === 'default') return 'notify';
 
@@ -61,9 +75,10 @@ async function removeClassicRegistration() {
 }
 
 /** @param {string} [chat] Without it, all notifications are closed. */
-export async function closeNotifications(chat) {
-    const shown = await (await workerReady)?.getNotifications?.();
-    shown?.filter(({ data }) => !chat || data?.jid === chat).forEach((notification) => notification.close());
+export function closeNotifications(chat) {
+    return inTurn(async (worker) => {
+        for (const shown of await worker.getNotifications()) if (!chat || shown.data?.jid === chat) shown.close();
+    });
 }
 
 export async function unsubscribeFromPush() {
@@ -78,6 +93,8 @@ export function PushOffer({ isDismissible }) {
     const isUnwanted = key === 'notifyDenied' || key === localStorage.getItem(DISMISSED);
     if (!key || (isDismissible && isUnwanted)) return null;
 
+    // The installed page has a storage of its own, and asks for the login again.
+    const advice = fill(texts[key], { name: client().address.split('@')[0] });
     const ask = () => attempt(Notification.requestPermission().then(subscribeToPush));
     const dismiss = () => {
         localStorage.setItem(DISMISSED, key);
@@ -87,7 +104,7 @@ export function PushOffer({ isDismissible }) {
         <div class="note">
             <${Icon} name="Bell" />
             <p>
-                ${key === 'notify' ? html`<button class="link" onClick=${ask}>${texts.notify}</button>` : texts[key]}
+                ${key === 'notify' ? html`<button class="link" onClick=${ask}>${texts.notify}</button>` : advice}
             </p>
             ${isDismissible && html`<${IconButton} icon="X" label=${texts.dismiss} onClick=${dismiss} />`}
         </div>
