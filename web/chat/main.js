@@ -8,6 +8,9 @@ import { loadLanguage } from './texts/texts.js';
 import { fitAboveKeyboard } from './ui/input.js';
 import { html, render } from './vendor/preact.js';
 
+// The notice in index.html then stays.
+if (!window.HTMLDialogElement) throw new Error('This browser is too old.');
+
 const handedOver = fetchHandedOverLogin();
 startRouting();
 fitAboveKeyboard();

@@ -47,6 +47,17 @@ async function createAccount(address, password) {
     }
 }
 
+/**
+ * An invitation derives the username `bert.olsen` from "Bert Olsen", so the name works here too. No username has a space.
+ * @param {string} typed
+ */
+function asUsername(typed) {
+    if (!/\S\s+\S/.test(typed)) return typed.trim();
+    const lower = typed.toLowerCase().replace(/ß/g, 'ss').replace(/['’]/g, '').normalize('NFC');
+    const plain = lower.normalize('NFD').replace(/[\u0300-\u036f]/g, '');
+    return (/^[ -~]*$/.test(plain) ? plain : lower).match(/[\p{L}\p{M}\p{N}]+/gu)?.join('.') ?? '';
+}
+
 export function LoginPage() {
     const [isNew, setNew] = useState(false);
     const ended = useLive(endedLogin);
@@ -54,7 +65,7 @@ export function LoginPage() {
 
     /** @param {Record<string, string>} values */
     async function submit({ name, username, password }) {
-        const address = username.includes('@') ? username.trim() : `${username.trim()}@${domain}`;
+        const address = username.includes('@') ? username.trim() : `${isNew ? username.trim() : asUsername(username)}@${domain}`;
         if (isNew) await createAccount(address, password);
         await logIn(address, password);
         if (name?.trim()) await attempt(client().people.setProfile({ name: name.trim() }));
@@ -84,6 +95,12 @@ export function LoginPage() {
                     <${PasswordField} isNew=${isNew} />
                     <${TrustBox} />
                 <//>
+                ${!isNew && html`
+                    <details class="login-help">
+                        <summary class="link">${texts.forgotLogin}</summary>
+                        <p>${texts.forgotLoginHint}</p>
+                    </details>
+                `}
                 ${registration && html`
                     <button class="link" onClick=${() => setNew(!isNew)}>${isNew ? texts.haveAccount : texts.newHere}</button>
                 `}

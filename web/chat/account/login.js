@@ -1,11 +1,12 @@
 // Logs in and out. A trusted browser remembers the address, and the library's store has the token.
 
-import { createChat, indexedDbStore, memoryStore } from '../../client/index.js';
+import { ChatError, createChat, indexedDbStore, memoryStore } from '../../client/index.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
 import { openJoinedGroup, route } from '../state/route.js';
 import { client, session } from '../state/session.js';
 import { SOCKET_URL } from '../state/settings.js';
+import { forgetEmoji } from '../ui/emoji.js';
 import { attempt } from '../ui/toast.js';
 import { classicLogin, forgetClassicLogin, logOutOfClassic } from './classic.js';
 import { DEVICE } from './device.js';
@@ -17,6 +18,7 @@ import { DEVICE } from './device.js';
 const ACCOUNT = 'eiderAccount';
 const UNTRUSTED = 'eiderUntrusted';
 const DATABASE = 'eider-chat';
+const JOIN_ATTEMPTS_MAX = 5;
 
 /** The address whose login the server has ended. */
 export const endedLogin = liveValue('');
@@ -60,6 +62,7 @@ async function leaveOtherAccount(address) {
     if (!previous || (previous === address && wantsTrust())) return;
     history.replaceState(null, '', location.pathname);
     route.set({});
+    forgetEmoji();
     await unsubscribeFromPush().catch(console.warn);
 }
 
@@ -104,13 +107,24 @@ export async function acceptHandedOverLogin({ jid, password, room }) {
     await session.get()?.chat.close();
     await leaveOtherAccount(jid);
     enter(connect({ address: jid, password }, wantsTrust()), wantsTrust());
-    if (!room) return;
-    const joined = client().groups.join(room);
-    attempt(joined.then(() => openJoinedGroup(room)));
+    if (room) attempt(joinWhenOnline(client(), room).then(() => openJoinedGroup(room)));
+}
+
+/** The first connection can take longer than a request waits, and can break. @param {Chat} chat @param {string} room */
+async function joinWhenOnline(chat, room) {
+    for (let attempts = 1; ; attempts++) {
+        while (['connecting', 'offline'].includes(chat.status.get().state)) await nextStatus(chat);
+        try {
+            return await chat.groups.join(room);
+        } catch (error) {
+            if (!(error instanceof ChatError && error.isTemporary) || attempts === JOIN_ATTEMPTS_MAX) throw error;
+        }
+    }
 }
 
 export async function logOut() {
     isLoggingOut = true;
+    forgetEmoji();
     localStorage.removeItem(ACCOUNT);
     await Promise.allSettled([client().logout(), logOutOfClassic(), unsubscribeFromPush(), navigator.clearAppBadge?.()]);
     // This also removes what the logins of other accounts have left.

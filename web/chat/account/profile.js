@@ -59,7 +59,7 @@ function OwnProfile() {
         `}
         <details class="licences">
             <summary>${texts.licences}</summary>
-            <a href="vendor/LICENSES" target="_blank">Preact, Lucide</a>
+            <a href="vendor/LICENSES" target="_blank">Preact, Lucide, Emojibase</a>
             <a href="client/vendor/LICENSES" target="_blank">xmpp.js</a>
         </details>
     `;
