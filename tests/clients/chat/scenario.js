@@ -87,6 +87,50 @@ await step("she reacts, replies and edits", async () => {
   assert.match((await receives("replace")).getChildText("body"), /On the balcony$/);
   await juliet.reads("On the balcony", "edited", "Sent");
 });
+await step("styling, links and right-to-left text are shown as in other apps", async () => {
+  const found = async (text, selector, property = "textContent") => {
+    await romeo.say(JULIET, text);
+    const message = await juliet.sees(`${MESSAGES}:last-child`, text.slice(-4));
+    return message.$$eval(selector, (all, property) => all.map((one) => one[property]), property);
+  };
+  const styled = "> a *quote*\n```\n*raw*\n```\n_slanted ~old~_ `*code*` 2*3*4 * no* style";
+  const parts = ["a *quote*", "*quote*", "*raw*\n", "_slanted ~old~_", "~old~", "`*code*`"];
+  assert.deepEqual(await found(styled, ".text :not(span)"), parts);
+
+  const typed = "“www.example.org”, [Https://example.org/a_(b)] example.com/c. javascript:alert(1) photo.zip Done.It is all";
+  const links = ["https://www.example.org/", "https://example.org/a_(b)", "https://example.com/c"];
+  assert.deepEqual(await found(typed, "a", "href"), links);
+  assert.deepEqual(await found("/me waves", ".text"), [`${NAME} waves`]);
+
+  await found("A line that is much longer than the next\nשלום", ".text");
+  const gap = await page.$eval(`${MESSAGES}:last-child .text`, (text) => {
+    const range = document.createRange();
+    range.selectNode(text.lastChild);
+    return text.getBoundingClientRect().right - range.getBoundingClientRect().right;
+  });
+  assert(gap < 1, `the Hebrew line ends ${gap} pixels before the right edge`);
+
+  await romeo.say(JULIET, `xmpp:${ROOM}?join`);
+  await juliet.inspect("chat-text");
+  await juliet.press(`xmpp:${ROOM}?join`);
+  await juliet.sees("h2 button", "Verona");
+  await juliet.open(NAME);
+});
+await step("she searches for an emoji, chooses its skin tone, and finds it among the recent ones", async () => {
+  await juliet.press("Emoji", "Skin tone 4");
+  await juliet.fill("Search emoji", "waving");
+  await juliet.press("waving hand", "waving hand");
+  await juliet.inspect("chat-emoji");
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("Escape");
+  await juliet.lacks("dialog[open]");
+  await juliet.press("Emoji");
+  await juliet.control("waving hand");
+  assert.deepEqual(await juliet.texts(".emoji-grid button"), ["👋🏽"]);
+  await page.keyboard.press("Escape");
+  await juliet.press("Send");
+  await romeo.hears("👋🏽👋🏽");
+});
 await step("encrypted messages and calls get a notice, and another site's photo is not loaded", async () => {
   const url = `https://127.0.0.1:${env.EIDER_WEB_PORT}/photo.png`;
   await send("secret", xml("encrypted", "eu.siacs.conversations.axolotl", xml("header", { sid: 1 }), xml("payload", {}, "AAAA")));
@@ -265,10 +309,11 @@ await step("an open page in the background notifies of a new group and a contact
   try {
     await background.sees(CHATS, "Verona", "Good night", "1 unread");
     await background.page.evaluate(() => (document.hasFocus = () => false));
-    const notifies = (text) => until(`a notification says "${text}"`, () => background.page.evaluate(async (text) => {
+    const isNotified = (text) => background.page.evaluate(async (text) => {
       const shown = await (await navigator.serviceWorker.ready).getNotifications();
       return shown.some(({ body }) => body.includes(text));
-    }, text));
+    }, text);
+    const notifies = (text) => until(`a notification says "${text}"`, () => isNotified(text));
     const counts = (count) => until(`${count} in the title`, async () => (await background.page.title()) === `(${count}) Chat`);
 
     await romeo.join(FEAST, NAME);
@@ -283,6 +328,13 @@ await step("an open page in the background notifies of a new group and a contact
     await counts(2);
     await background.press("Decline");
     await counts(1);
+
+    await romeo.say(ROOM, "The code is 4711", "groupchat");
+    await notifies("4711");
+    const id = (await romeo.hears("The code is 4711")).getChild("stanza-id").attrs.id;
+    const retract = xml("retract", { xmlns: "urn:xmpp:message-retract:1", id });
+    await romeo.client.send(xml("message", { to: ROOM, type: "groupchat", id: "code" }, retract));
+    await until("the deleted text has left the notifications", async () => !(await isNotified("4711")));
   } finally {
     await Promise.all([tybalt.client.stop(), background.page.close()]);
   }

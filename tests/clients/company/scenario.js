@@ -46,6 +46,9 @@ await step("a second tab needs no password, and the account page logs both out f
   await bob.client.stanza("the second tab", (one) => one.attrs.from?.includes("#tab2"));
   assert(!bob.client.seen.some((one) => one.attrs.type === "unavailable" && one.attrs.from.includes("#tab1")));
   assert(!(await storedData(second.page)).includes(env.EIDER_PASSWORD));
+  await carla.fill("Message", "Half a thought");
+  await second.open("Bob Stone");
+  await second.page.waitForFunction(() => document.querySelector("textarea")?.value === "Half a thought");
   await second.press("Your profile");
 
   const account = await freshWindow();

@@ -1,4 +1,4 @@
-// Two windows of /chat share photos, a voice message, and files that would steal the login.
+// Two windows of /chat share photos, a voice message, and files that would steal the login, and run a group.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { ORIGIN, TIMEOUT_MS, checkWindows, env, finish, step } from "./browser.js";
@@ -60,8 +60,16 @@ async function stolen(beside, address, without, patience) {
   }
 }
 
+/** The dimensions and the content of a picture's file. */
+const download = (image) => image.evaluate(async ({ src }) => {
+  const file = await (await fetch(src)).blob();
+  const { width, height } = await createImageBitmap(file);
+  return { size: [width, height], content: await file.text() };
+});
+
 let romeo;
 let juliet;
+const openJuliet = () => romeo.open(env.EIDER_JULIET.split("@")[0]);
 await step("two windows log in", async () => {
   [romeo, juliet] = [await login(env.EIDER_ROMEO), await login(env.EIDER_JULIET)];
 });
@@ -96,10 +104,28 @@ await step("photos are attached by button, paste and drop, and are seen", async 
     await romeo.sees(`img[alt="${type}.png"]`);
   }
   await romeo.say("From the garden");
-  await juliet.sees(`${MESSAGES}:has(img)`, "From the garden");
-  await juliet.page.waitForFunction(() => [...document.images].filter((image) => image.naturalWidth === 2).length === 3);
+  await juliet.reads("From the garden");
+  const isLoaded = () => [...document.querySelectorAll(".album img")].filter((one) => one.naturalWidth).length === 3;
+  await juliet.page.waitForFunction(isLoaded);
 });
-await step("a voice message is recorded, and can be played", async () => {
+await step("she browses the album, and zooms", async () => {
+  const shows = (name) => juliet.sees(`img[alt="${name}"]`);
+  await (await juliet.sees(".album .frame")).click();
+  await shows("picture.png");
+  await juliet.press("Next photo");
+  await shows("paste.png");
+  await juliet.page.keyboard.press("ArrowRight");
+  await juliet.sees("p", "From the garden");
+  await juliet.press("Previous photo");
+  const width = async () => (await (await shows("paste.png")).boundingBox()).width;
+  const before = await width();
+  await juliet.press("Zoom in");
+  assert.equal(await width(), 2 * before);
+  await juliet.press("Zoom out");
+  await juliet.inspect("sharing-viewer");
+  await juliet.press("Close");
+});
+await step("he listens to his voice message before sending it, and she plays it faster", async () => {
   // On a busy machine, the first sound comes later than the page's timer says.
   await romeo.page.evaluate(() => {
     const { start } = MediaRecorder.prototype;
@@ -112,9 +138,16 @@ await step("a voice message is recorded, and can be played", async () => {
   await romeo.page.waitForFunction(() => window.hasSound);
   await romeo.sees("[role=timer]", "Recording");
   await romeo.lacks("[role=timer]", "0:00");
+  await romeo.press("Stop and listen");
+  await romeo.page.waitForFunction(() => document.querySelector(".composer audio")?.duration > 0);
+  await romeo.inspect("sharing-recorded");
   await romeo.press("Send");
-  await juliet.control("Play");
+  await juliet.press("Speed 1×");
   await juliet.page.waitForFunction(() => document.querySelector("audio").duration > 0);
+  const { src, playbackRate } = await juliet.page.$eval("audio", ({ src, playbackRate }) => ({ src, playbackRate }));
+  assert.equal(playbackRate, 1.5);
+  // Debian's Chromium cannot write AAC, and older iPhones cannot play its Opus.
+  assert.match(src, /\.wav$/);
   await juliet.inspect("sharing-media");
 });
 for (const [name, content] of Object.entries(THIEVES)) {
@@ -137,9 +170,9 @@ for (const [name, content] of Object.entries(THIEVES)) {
     if (!could.test(got.join())) throw new Error(got.join());
   });
 }
-await step("a chosen photo waits while he creates a group, and arrives upright and without its location", async () => {
-  const url = await romeo.page.evaluate(() => document.createElement("canvas").toDataURL("image/jpeg"));
-  const plain = Buffer.from(url.split(",")[1], "base64");
+await step("a chosen photo waits while he creates a group, and arrives upright, smaller and without its location", async () => {
+  const draw = () => Object.assign(document.createElement("canvas"), { width: 2400, height: 1800 }).toDataURL("image/jpeg");
+  const plain = Buffer.from((await romeo.page.evaluate(draw)).split(",")[1], "base64");
   const photo = Buffer.concat([plain.subarray(0, 2), Buffer.from(EXIF, "hex"), plain.subarray(2)]);
   await romeo.chooseFile("Attach a photo or file", save("exile.jpg", photo));
   await romeo.press("New chat", "New group");
@@ -148,15 +181,56 @@ await step("a chosen photo waits while he creates a group, and arrives upright a
   await romeo.sees("h2 button", "Feast");
   await romeo.lacks(items("Attachments"));
   await (await romeo.sees(`${CHATS} > button`, "Draft:", "exile.jpg")).evaluate((row) => row.click());
-  await romeo.press("Send");
+  await romeo.say("In exile");
 
-  const { size, content } = await (await juliet.sees("img[src$='exile.jpg']")).evaluate(async (image) => {
-    const file = await (await fetch(image.src)).blob();
-    const { width, height } = await createImageBitmap(file);
-    return { size: [width, height], content: await file.text() };
-  });
-  assert.deepEqual(size, [150, 300]);
+  const image = await juliet.sees("img[src$='exile.jpg']");
+  const { size, content } = await download(image);
+  assert.deepEqual(size, [1500, 2000]);
   assert(!content.includes("Mantua"));
+  await juliet.sees(`${MESSAGES}:has(img)`, "In exile");
+  const frame = await image.boundingBox();
+  assert(Math.abs(frame.width / frame.height - 3 / 4) < 0.01, JSON.stringify(frame));
+
+  await romeo.chooseFile("Attach a photo or file", save("original.jpg", photo));
+  await romeo.press("Send the original files");
+  await romeo.inspect("sharing-tray");
+  await romeo.press("Send");
+  assert.deepEqual((await download(await juliet.sees("img[src$='original.jpg']"))).size, [1800, 2400]);
+});
+await step("her reply shows the photo, and both lose it when he deletes it with its caption", async () => {
+  await juliet.onMessage("In exile", "Reply");
+  await juliet.say("Come back");
+  await romeo.sees(`${MESSAGES}:has(.quote img)`, "Come back");
+  await romeo.onMessage("In exile", "Forward", "Feast", "Send");
+  await romeo.open("Feast");
+  await romeo.sees(`${MESSAGES}:has(img[src$='exile.jpg'])`, "Forwarded", "In exile");
+
+  await openJuliet();
+  await romeo.onMessage("In exile", "Delete", "Delete for everyone");
+  await juliet.reads("Come back", "This message was deleted");
+  await juliet.lacks(MESSAGES, "In exile");
+  await juliet.lacks("img[src$='exile.jpg']");
+});
+await step("a reply, an edit and a recording wait while he is in another chat", async () => {
+  const returns = () => romeo.open("Feast").then(openJuliet);
+  await romeo.onMessage("Come back", "Reply");
+  await returns();
+  await romeo.sees(".composer", "Reply", "Come back");
+
+  await romeo.onMessage("From the garden", "Edit");
+  await romeo.fill("Message", "From the orchard");
+  await returns();
+  await romeo.press("Save");
+  await juliet.reads("From the orchard", "edited");
+
+  await romeo.page.evaluate(() => (window.hasSound = false));
+  await romeo.press("Record a voice message");
+  await romeo.page.waitForFunction(() => window.hasSound);
+  await romeo.sees("[role=timer]", "Recording");
+  await romeo.lacks("[role=timer]", "0:00");
+  await returns();
+  await romeo.sees(items("Attachments"), "Voice message");
+  await romeo.press("Remove");
 });
 await step("she can join his group only while it is public, and is told when she is muted", async () => {
   await romeo.open("Feast");
@@ -177,6 +251,30 @@ await step("she can join his group only while it is public, and is told when she
   await juliet.sees("[role=status]", "no longer in this group");
   await romeo.sees("h3", "Only invited people can join");
   await romeo.press("Close");
+});
+await step("as a member she is offered only what she may do, takes over when he leaves, and deletes the group", async () => {
+  await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
+  await juliet.press("Accept");
+  await romeo.sees(items("Members"), env.EIDER_JULIET);
+  await romeo.press("Close");
+  await romeo.sees("[role=log] .event", "joined");
+  await romeo.say("Welcome");
+  await juliet.reads("Welcome");
+  await romeo.reads("Welcome", "Read");
+
+  await juliet.press("Chat options", "Group info");
+  await juliet.sees(items("Members"), "Romeo", "Owner");
+  assert.doesNotMatch((await juliet.texts("dialog")).join(), /Add members|Delete group/);
+  await romeo.press("Chat options", "Leave group");
+  await romeo.sees("label", "Who takes over?");
+  await romeo.inspect("sharing-successor");
+  await romeo.press("Leave group");
+  await juliet.lacks(items("Members"), "Romeo");
+  await juliet.press("Close");
+  await juliet.sees("[role=log] .event", "Romeo left");
+  await juliet.inspect("sharing-group");
+  await juliet.press("Chat options", "Group info", "Delete group", "Delete group");
+  await juliet.lacks("[role=log]");
 });
 await step("a username that the search does not know is offered as an address", async () => {
   await romeo.press("New chat");
