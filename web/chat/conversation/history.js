@@ -55,8 +55,8 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
     );
 
     const { address, isGroup } = summary;
-    const memberCount = membersOf(address).get().length;
-    const shared = { timeline, isGroup, mayWrite: !obstacleIn(address), memberCount, onShowOriginal };
+    const members = membersOf(address).get();
+    const shared = { timeline, isGroup, mayWrite: !obstacleIn(address), members, onShowOriginal };
     return html`
         <div class=${classes('history', { 'of-group': isGroup })}>
             <div

@@ -24,14 +24,14 @@ import { Reactions } from './reactions.js';
 import { deliveryOf } from './readers.js';
 import { MessageText } from './text.js';
 
-/** @import { Message, Timeline } from '../../client/api.js' */
+/** @import { Member, Message, Timeline } from '../../client/api.js' */
 
 /**
  * @typedef {object} SharedProps The same for all bubbles of a chat.
  * @property {Timeline} timeline
  * @property {boolean} isGroup
  * @property {boolean} mayWrite
- * @property {number} memberCount
+ * @property {Member[]} members
  * @property {(reply: Message) => void} onShowOriginal
  *
  * @typedef {object} BubbleProps
@@ -44,7 +44,7 @@ import { MessageText } from './text.js';
 
 /** @param {BubbleProps & SharedProps} props */
 export function Bubble(props) {
-    const { message, caption, original, isFirst, isTabStop, timeline, isGroup, mayWrite, memberCount, onShowOriginal } = props;
+    const { message, caption, original, isFirst, isTabStop, timeline, isGroup, mayWrite, members, onShowOriginal } = props;
     const { key, isOwn, replyTo, retracted, error } = message;
     const { name, address } = authorOf(message);
     const showsAuthor = isGroup && isFirst && !isOwn;
@@ -75,7 +75,7 @@ export function Bubble(props) {
                         </button>
                     `}
                     <${Content} message=${message} caption=${caption} timeline=${timeline} />
-                    <${Stamp} message=${caption ?? message} memberCount=${memberCount} />
+                    <${Stamp} message=${caption ?? message} members=${members} />
                 </div>
                 <${Reactions} message=${message} mayWrite=${mayWrite} />
                 ${caption && html`<${Reactions} message=${caption} mayWrite=${mayWrite} />`}
@@ -98,7 +98,7 @@ export function Bubble(props) {
             `}
         </article>
     `;
-    return useMemo(draw, [message, caption, original, file, isGroup, isFirst, isTabStop, mayWrite, memberCount, name]);
+    return useMemo(draw, [message, caption, original, file, isGroup, isFirst, isTabStop, mayWrite, members, name]);
 }
 
 /** @param {{message: Message, caption?: Message, timeline: Timeline}} props */
@@ -125,8 +125,8 @@ function Content({ message, caption, timeline }) {
     `;
 }
 
-/** @param {{message: Message, memberCount: number}} props */
-function Stamp({ message, memberCount }) {
+/** @param {{message: Message, members: Member[]}} props */
+function Stamp({ message, members }) {
     const { isEdited, isOwn, retracted, time, state } = message;
     return html`
         <span class="stamp">
@@ -136,7 +136,7 @@ function Stamp({ message, memberCount }) {
                 html`<span>${texts.edited}</span>`
             }
             <time>${clockTime(time)}</time>
-            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, memberCount)} />`}
+            ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, members)} />`}
         </span>
     `;
 }

@@ -2,22 +2,25 @@
 
 import { Person } from '../people/person.js';
 import { isLocal } from '../state/address.js';
-import { nameInGroup } from '../state/members.js';
+import { isSelf, nameInGroup } from '../state/members.js';
 import { fill, texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { html } from '../vendor/preact.js';
 
-/** @import { Message } from '../../client/api.js' */
+/** @import { Member, Message } from '../../client/api.js' */
 
 /**
  * A group's message has two ticks once somebody has read it, and blue ones once everybody has.
  * @param {Message} message
- * @param {number} memberCount It is 0 until the members are known.
+ * @param {Member[]} members It is empty until they are known.
  * @returns {{state: Message['state'], detail?: string}}
  */
-export function deliveryOf({ state, readBy }, memberCount) {
+export function deliveryOf({ state, readBy }, members) {
     if (!readBy || state !== 'sent') return { state };
-    if (memberCount > 0 && readBy.length >= memberCount - 1) return { state: 'read' };
+    /** @param {Member} member */
+    const hasRead = ({ address, nickname }) =>
+        readBy.some((reader) => (reader.address ? reader.address === address : reader.nickname === nickname));
+    if (members.length > 0 && members.every((member) => isSelf(member) || hasRead(member))) return { state: 'read' };
     return { state: 'delivered', detail: fill(texts.readByCount, { count: readBy.length }) };
 }
 
