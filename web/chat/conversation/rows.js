@@ -2,7 +2,7 @@
 
 import { EventLine } from '../groups/events.js';
 import { Bubble } from '../messages/bubble.js';
-import { filesOf, isOwnPhoto, mediaOf } from '../messages/media.js';
+import { filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
 import { authorOf } from '../state/members.js';
 import { dayName, startOfDay } from '../texts/time.js';
 import { Avatar, hueOf } from '../ui/avatar.js';
@@ -14,8 +14,13 @@ import { html } from '../vendor/preact.js';
 
 /** A pause of this length begins a new run of bubbles. */
 const RUN_MS = 300_000;
+/** A caption follows its file within this time. */
+const CAPTION_MS = 1000;
 /** How far an album is followed beyond the drawn range. A cut one would rearrange itself while the user scrolls. */
 const ALBUM_OVERHANG_MAX = 100;
+/** The width of an album's row by its height. A last row below the minimum would be too high, and joins the one before. */
+const ROW_RATIO = 1.9;
+const ROW_RATIO_MIN = 1.2;
 
 /** @param {Message | undefined} previous @param {Message} message */
 function isSameRun(previous, { isOwn, nickname, sender, time }) {
@@ -31,8 +36,29 @@ function isTile(message) {
     return filesOf(message).length === 1 && (file.url ? isOwnPhoto(file) : mediaOf(file)?.kind === 'photo');
 }
 
-/** A caption that has failed by itself needs its own bubble for the error. @param {Message} message @param {Message} [next] */
-const captionIn = (message, next) => (next?.captionOf === message.key && (message.error || !next.error) ? next : undefined);
+/** @param {Message[]} tiles */
+function albumRows(tiles) {
+    /** @type {Message[][]} */
+    const all = [];
+    let ratio = Infinity;
+    for (const tile of tiles) {
+        if (ratio >= ROW_RATIO) {
+            all.push([]);
+            ratio = 0;
+        }
+        all[all.length - 1].push(tile);
+        ratio += ratioOf(tile.file);
+    }
+    return ratio < ROW_RATIO_MIN ? [...all.slice(0, -2), all.slice(-2).flat()] : all;
+}
+
+/** The caption to draw in a message's bubble. @param {Message} message @param {Message | undefined} next */
+function captionIn(message, next) {
+    if (!next || (next.error && !message.error)) return undefined;
+    // A retraction erases the link to the file, but the user has deleted one bubble, and expects one notice.
+    const wasCaption = message.retracted && next.retracted?.by === message.retracted.by && next.time - message.time < CAPTION_MS;
+    return next.captionOf === message.key || (wasCaption && isSameRun(message, next)) ? next : undefined;
+}
 
 /**
  * @param {readonly Message[]} messages
@@ -83,7 +109,7 @@ export function rows(messages, { start, end }, firstUnread, shared) {
             views.push(html`
                 <div key="album ${key}" class=${classes('album', { own: isOwn, first: isFirst })}>
                     ${shared.isGroup && isFirst && !isOwn && html`<${AlbumAuthor} message=${message} />`}
-                    ${tiles.map((tile) => bubble(tile, false))}
+                    ${albumRows(tiles).map((row) => html`<div class="album-row">${row.map((tile) => bubble(tile, false))}</div>`)}
                 </div>
             `);
         }

@@ -25,14 +25,12 @@ export const filesOf = (message) =>
 /** Whether it is a photo that the page may load without asking. @param {FileInfo & {url?: string} | undefined} file */
 export const isOwnPhoto = (file) => Boolean(file?.url && isOwnSite(file.url) && mediaOf(file)?.kind === 'photo');
 
-/**
- * The style for a frame, which must have its size before its picture loads. A picture of unknown shape is fitted into a square.
- * @param {FileInfo} file
- */
+/** A frame's width by its height. A picture of unknown shape is fitted into a square. @param {FileInfo | undefined} file */
+export const ratioOf = (file) =>
+    file?.width && file.height ? Math.min(RATIO_MAX, Math.max(RATIO_MIN, file.width / file.height)) : 1;
+
+/** The style of a photo's or a video's frame, which must have its size before it loads. @param {FileInfo} file */
 export function shapeOf(file) {
-    const { width, height } = file;
     const kind = mediaOf(file)?.kind;
-    if (kind !== 'photo' && kind !== 'video') return undefined;
-    const ratio = width && height ? width / height : kind === 'photo' ? 1 : 4 / 3;
-    return { '--ratio': Math.min(RATIO_MAX, Math.max(RATIO_MIN, ratio)).toFixed(4) };
+    return kind === 'photo' || kind === 'video' ? { '--ratio': ratioOf(file).toFixed(4) } : undefined;
 }
