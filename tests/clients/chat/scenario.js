@@ -111,8 +111,9 @@ await step("styling, links and right-to-left text are shown as in other apps", a
   assert(gap < 1, `the Hebrew line ends ${gap} pixels before the right edge`);
 
   await romeo.say(JULIET, `xmpp:${ROOM}?join`);
+  await juliet.reads("?join");
   await juliet.inspect("chat-text");
-  await juliet.press(`xmpp:${ROOM}?join`);
+  await (await juliet.sees(`${MESSAGES} a`, "?join")).evaluate((link) => link.click());
   await juliet.sees("h2 button", "Verona");
   await juliet.open(NAME);
 });

@@ -254,10 +254,9 @@ await step("she can join his group only while it is public, and is told when she
 });
 await step("as a member she is offered only what she may do, takes over when he leaves, and deletes the group", async () => {
   await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
-  await juliet.press("Accept");
-  await romeo.sees(items("Members"), env.EIDER_JULIET);
-  await romeo.press("Close");
-  await romeo.sees("[role=log] .event", "joined");
+  await romeo.press("Options for Juliet", "Allow to write", "Close");
+  await juliet.control("Message");
+  await romeo.sees("[role=log] .event", "Juliet joined");
   await romeo.say("Welcome");
   await juliet.reads("Welcome");
   await romeo.reads("Welcome", "Read");
