@@ -203,6 +203,12 @@ await step("messages that are deleted in a group are gone for everybody, and Ent
   await juliet.sees("[role=option]", NAME);
   await page.keyboard.type("\n\n");
   assert((await romeo.hears(`Sorry\n@${NAME}`)).getChild("reference"));
+  await juliet.say("Thanks");
+  await juliet.reads("Thanks", "Sent");
+  await juliet.onMessage("Thanks", "Edit");
+  await juliet.fill("Message", `Thanks, @${NAME}.`);
+  await juliet.press("Save");
+  assert((await romeo.hears(`Thanks, @${NAME}.`)).getChild("reference"));
   await juliet.fill("Search", "mistake");
   await juliet.sees("[role=status]", "Nothing found");
   await juliet.press("Clear");

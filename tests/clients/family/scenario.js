@@ -8,7 +8,7 @@ import { administrator } from "./admin.js";
 import {
   ORIGIN, checkWindows, discard, env, finish, follow, freshWindow, launch, screenshot, shows, step, watch,
 } from "./browser.js";
-import { CHATS, MESSAGES, items, user } from "./chat.js";
+import { CHATS, MESSAGES, items, login, user } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
 
 // This file runs as a copy in another directory.
@@ -131,6 +131,17 @@ await step("each member is listed once, and an open page follows the changes of 
   await phone.sees(CHATS, "Garden");
   await succeed("group", "set", address("Choir"), "--remove", ERIKA);
   await phone.lacks(CHATS, "Rehearsal at six");
+});
+await step("she leaves a shared group's room and joins it again, and a relative logs in with his name", async () => {
+  await phone.open("Family");
+  await phone.press("Chat options", "Leave group", "Leave group");
+  await phone.lacks("[role=log]");
+  await phone.sees(CHATS, "Family", "no longer in this group");
+  await phone.open("Family");
+  await phone.press("Join again");
+  await phone.say("Back again");
+  await phone.reads("Back again", "Sent");
+  await (await login("Bert Berg")).page.close();
 });
 await discard(phone?.page.browser());
 await checkWindows();
