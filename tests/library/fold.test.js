@@ -1,6 +1,6 @@
 // From stanzas to messages, without a server.
 import assert from "node:assert/strict";
-import { createHash, createHmac, randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Group } from "../../web/client/src/groups/group.js";
 import { Signal } from "../../web/client/src/live.js";
@@ -10,7 +10,6 @@ import { Folder } from "../../web/client/src/messages/folder.js";
 import { readRecord, unwrap } from "../../web/client/src/messages/record.js";
 import { checkOptions } from "../../web/client/src/options.js";
 import { answerTo, capabilities } from "../../web/client/src/protocol/discovery.js";
-import { hmac } from "../../web/client/src/protocol/hmac.js";
 import { parse } from "../../web/client/vendor/xmpp.js";
 
 const account = "anna@example.org";
@@ -314,13 +313,6 @@ test("the announced hash is that of the features", () => {
       .update(`${category}/${type}//<${features.join("")}`)
       .digest("base64"),
   );
-});
-
-test("the HMAC equals that of Node.js, for all lengths around a block", () => {
-  for (let length = 0; length < 200; length++) {
-    const [key, text] = [randomBytes(length), randomBytes((length * 7) % 200)];
-    assert.deepEqual(Buffer.from(hmac(key, text)), createHmac("sha256", key).update(text).digest());
-  }
 });
 
 test("only the developer's own machine is reached without TLS", () => {

@@ -42,9 +42,11 @@ async function write(path, text) {
 }
 
 await rm('cjs', { force: true, recursive: true });
-const modules = (await readdir('src', { recursive: true })).filter((path) => path.endsWith('.js'));
-for (const path of ['index.js', 'vendor/xmpp.js', ...modules.map((module) => `src/${module.replaceAll('\\', '/')}`)]) {
-    await write(path, translate(path, await readFile(path, 'utf8')));
+const modules = ['index.js'];
+for (const directory of ['omemo', 'src', 'vendor']) {
+    const files = (await readdir(directory, { recursive: true })).filter((path) => path.endsWith('.js'));
+    modules.push(...files.map((path) => `${directory}/${path.replaceAll('\\', '/')}`));
 }
-for (const path of ['api.d.ts', 'node.d.ts']) await write(path, await readFile(path, 'utf8'));
+for (const path of modules) await write(path, translate(path, await readFile(path, 'utf8')));
+for (const path of ['api.d.ts', 'node.d.ts', 'omemo.d.ts']) await write(path, await readFile(path, 'utf8'));
 await write('package.json', '{ "type": "commonjs" }\n');

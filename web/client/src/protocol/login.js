@@ -2,11 +2,11 @@
 //
 // The client of xmpp.js is not used for this: it treats a temporary failure like a refused token, and cannot revoke one.
 
+import { hmac, sha256 } from '../../vendor/hashes.js';
 import { xml } from '../../vendor/xmpp.js';
 import { ChatError, errorOf, offline } from '../errors.js';
 import { binary, utf8 } from '../platform.js';
 import { userOf } from './address.js';
-import { hmac } from './hmac.js';
 import * as ns from './ns.js';
 
 /** @import { Child } from '../../vendor/xmpp.js' */
@@ -83,7 +83,7 @@ export class Login {
             if (!token) return undefined;
 
             /** @param {string} side */
-            const proofOf = (side) => binary(hmac(utf8(token), utf8(side)));
+            const proofOf = (side) => binary(hmac(sha256, utf8(token), utf8(side)));
             const response = `${binary(utf8(userOf(connection.account)))}\0${proofOf('Initiator')}`;
             const fast = xml('fast', { xmlns: ns.FAST, invalidate });
             const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [bind, fast]);
