@@ -26,7 +26,7 @@ export interface Options {
     encryption?: Encryption | Promise<Encryption>;
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
-    /** Changes the URL to which a file is uploaded, or from which `forward` copies it, for example to that of a proxy. */
+    /** Changes the URL to which a file is uploaded, or from which the library downloads it, for example to that of a proxy. */
     rewriteUploadUrl?(url: string): string;
     /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
     WebSocket?: new (url: string, protocol: string) => unknown;
@@ -205,9 +205,10 @@ export interface Conversation {
     send(content: Content, options?: SendOptions): Promise<string>;
     /**
      * Sends the text and files of a message from any conversation. A file on the user's server is uploaded again, so that it
-     * outlasts the original. Of any other, the URL is sent.
+     * outlasts the original. Of any other, the URL is sent. An encrypted message needs `mayBeUnencrypted` for a conversation
+     * that is not encrypted.
      */
-    forward(message: Message, options?: SendOptions): Promise<string>;
+    forward(message: Message, options?: SendOptions & { mayBeUnencrypted?: boolean }): Promise<string>;
     /** Without `mentions`, those remain whose names are still in the text. */
     edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
@@ -268,7 +269,8 @@ export interface Message {
     text: string;
     /**
      * `url` is an HTTP(S) URL that the sender has chosen. Until the upload ends, there is `progress` instead, from 0 to 1. It is
-     * 0 for a file that another app has only announced, and in a preview of such a file.
+     * 0 for a file that another app has only announced, and in a preview of such a file. The `url` of an encrypted file starts
+     * with `aesgcm:`, and needs the `download` of `eider-client/omemo`.
      */
     file?: FileInfo & { url?: string; progress?: number };
     /** Up to 15 additional files, which only other apps send. */
@@ -281,7 +283,7 @@ export interface Message {
     /** A change of the members of a group that announces them. Such a message has no sender and no content. */
     event?: { type: 'joined' | 'left' | 'removed'; address?: string };
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
-    replyTo?: { id: string; key?: string; text: string; file?: Message['file']; isRetracted?: boolean };
+    replyTo?: { id: string; key?: string; text: string; file?: Message['file']; isRetracted?: boolean; isEncrypted?: boolean };
     /** In the order of the text, and without overlaps. */
     mentions: readonly Mention[];
     /** `senders` has addresses, or nicknames in a group. */
@@ -335,8 +337,8 @@ export interface People {
     remove(address: string): Promise<void>;
     block(address: string): Promise<void>;
     unblock(address: string): Promise<void>;
-    /** Reports a message to the administrators, and blocks its sender. */
-    report(message: Message, reason: 'spam' | 'abuse'): Promise<void>;
+    /** Reports a message to the administrators, and blocks its sender. `includesText` lets them read an encrypted one. */
+    report(message: Message, reason: 'spam' | 'abuse', options?: { includesText?: boolean }): Promise<void>;
     /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
     find(words: string): Promise<{ address: string; name?: string }[]>;
     /** The profile of a person, or the picture of a group. It is cached for five minutes. */

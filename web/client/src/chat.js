@@ -2,7 +2,7 @@
 
 import { xml } from '../vendor/xmpp.js';
 import { Conversation } from './conversation.js';
-import { ignoreRefusal } from './errors.js';
+import { ChatError, expectReturn, ignoreRefusal, logUnexpected } from './errors.js';
 import { GroupActions } from './groups/actions.js';
 import { Groups } from './groups/groups.js';
 import { Entries } from './list/entries.js';
@@ -10,6 +10,7 @@ import { List } from './list/list.js';
 import { Unlisted } from './list/unlisted.js';
 import { derive } from './live.js';
 import { announceMessages } from './messages/announce.js';
+import { Archive } from './messages/archive.js';
 import { Feed } from './messages/feed.js';
 import { Markers } from './messages/markers.js';
 import { search } from './messages/search.js';
@@ -25,6 +26,7 @@ import { fromPlain, toPlain } from './protocol/xml.js';
 import { Pubsub } from './pubsub.js';
 import { pushActions } from './push.js';
 import { Session } from './session.js';
+import { Job } from './tasks.js';
 
 /** @import * as api from '../api.js' */
 
@@ -56,7 +58,7 @@ export function createChat(options) {
     const push = pushActions(session);
     session.prepare = async () => {
         const extension = /** @type {import('./cipher.js').Extension | undefined} */ (await options.encryption);
-        session.cipher = await extension?.attach(parts);
+        session.cipher = await extension?.attach(parts, { Archive, ChatError, Job, expectReturn, ignoreRefusal, logUnexpected });
     };
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();

@@ -1,6 +1,7 @@
 // What the library asks of end-to-end encryption. That is a separate entry point, which no other module imports.
 
 import { ChatError } from './errors.js';
+import { isEncryptedUrl } from './messages/files.js';
 import { compose } from './outbox/compose.js';
 
 /** @import { Element } from '../vendor/xmpp.js' */
@@ -19,11 +20,19 @@ import { compose } from './outbox/compose.js';
  * @property {(connection: Connection, entry: Entry, isGroup: boolean) => Promise<Element | undefined>} encrypt
  * @property {(connection: Connection, entry: Entry, file: Uint8Array<ArrayBuffer> | Blob)
  *     => Promise<EncryptedFile | undefined>} encryptFile
- * @property {(entry: Entry) => Promise<Uint8Array<ArrayBuffer>> | undefined} download Decrypts a file that is forwarded.
+ * @property {(link: string, file: Blob) => Promise<Uint8Array<ArrayBuffer>>} decryptFile For a file that is forwarded.
  * @property {() => Promise<void>} withdraw Removes the device's keys from the server.
  * @property {() => Promise<void>} clear Removes them from the store.
  *
- * @typedef {{attach(parts: import('./chat.js').Parts): Promise<Cipher>}} Extension The option `encryption`.
+ * @typedef {object} Tools These depend on the class of errors, of which the other entry point may have its own copy.
+ * @property {typeof import('./messages/archive.js').Archive} Archive
+ * @property {typeof ChatError} ChatError
+ * @property {typeof import('./tasks.js').Job} Job
+ * @property {typeof import('./errors.js').expectReturn} expectReturn
+ * @property {typeof import('./errors.js').ignoreRefusal} ignoreRefusal
+ * @property {typeof import('./errors.js').logUnexpected} logUnexpected
+ *
+ * @typedef {{attach(parts: import('./chat.js').Parts, tools: Tools): Promise<Cipher>}} Extension The option `encryption`.
  */
 
 /**
@@ -43,7 +52,7 @@ export function decryptRows(cipher, rows, source = 'archive') {
 
 /** A tab without encryption can take over the entry of another. @param {Cipher | undefined} cipher @param {Entry} entry */
 export function assertCipher(cipher, entry) {
-    const needsCipher = entry.isEncrypted || /^aesgcm:/i.test(entry.url ?? entry.uri ?? '');
+    const needsCipher = entry.isEncrypted || isEncryptedUrl(entry.url ?? entry.uri);
     if (needsCipher && !cipher) throw new ChatError('cannot-encrypt', 'This client was started without encryption.');
 }
 

@@ -1,6 +1,6 @@
 // What a user can do in one chat or group.
 
-import { invalid, logUnexpected } from './errors.js';
+import { ChatError, invalid, logUnexpected } from './errors.js';
 import { changeFlags } from './list/flags.js';
 import { derive } from './live.js';
 import { infoOf } from './messages/files.js';
@@ -23,9 +23,10 @@ const quote = ({ text, file }) =>
 /** The payload that repeats a message with another text. @param {api.Message} message @param {string} text */
 function withText(message, text) {
     const { file, replyTo, elements, isForwarded } = message;
-    const reply = replyTo && { id: replyTo.id, text: quote(replyTo) };
+    const reply = replyTo && { id: replyTo.id, text: quote(replyTo), isEncrypted: replyTo.isEncrypted };
     const mentions = keepMentions(message, text);
-    return { text, file: file && infoOf(file), url: file?.url, reply, mentions, elements, isForwarded };
+    const isEncrypted = message.encryption && true;
+    return { text, file: file && infoOf(file), url: file?.url, reply, mentions, elements, isForwarded, isEncrypted };
 }
 
 /** @implements {api.Conversation} */
@@ -68,14 +69,18 @@ export class Conversation {
             id: this.#reference(replyTo),
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
             text: quote(replyTo),
+            isEncrypted: replyTo.encryption && true,
         };
         const payload = { text, reply, mentions: mentions?.map((mention) => this.#mention(mention)), elements, ...attachment };
         return this.#submit([payload], options, blob);
     }
 
-    /** @param {api.Message} message @param {api.SendOptions} options */
-    async forward({ text, file, moreFiles = [], retracted, unsupported }, options = {}) {
+    /** @param {api.Message} message @param {api.SendOptions & {mayBeUnencrypted?: boolean}} options */
+    async forward({ text, file, moreFiles = [], retracted, unsupported, encryption }, options = {}) {
         if (retracted || unsupported || (file ? !file.url : !text)) throw invalid('This message cannot be forwarded.');
+        if (encryption && !options.mayBeUnencrypted && !this.#parts.session.cipher?.isEncrypted(this.address)) {
+            throw new ChatError('cannot-encrypt', 'The message is encrypted, and this conversation is not.');
+        }
         /** @type {Payload[]} */
         const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({ file: infoOf(one), uri: one.url }));
         payloads.push({ ...payloads.pop(), text });

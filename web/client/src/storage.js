@@ -141,10 +141,20 @@ export class AccountStorage {
      * @param {T} empty
      */
     async add(name, empty) {
-        const value = new Stored(this.#store, `${this.#account}/${name}`, empty);
+        const value = this.value(name, empty);
         this.#values.push(value);
         await value.load();
         return value;
+    }
+
+    /** A value that its owner loads and clears. @template T @param {string} name @param {T} empty */
+    value(name, empty) {
+        return new Stored(this.#store, `${this.#account}/${name}`, empty);
+    }
+
+    /** Excludes the other tabs. @template T @param {string} name @param {() => Promise<T>} work */
+    lock(name, work) {
+        return this.#store.lock ? this.#store.lock(`${this.#account}/${name}`, work) : work();
     }
 
     /** This also waits for the updates in progress. */

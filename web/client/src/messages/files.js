@@ -24,6 +24,12 @@ const MISLEADING = /[^\x20-\x7E\xA0-\uFFFF]|[\u061C\u200E\u200F\u2028-\u202E\u20
 /** @param {string | null | undefined} url @returns {url is string} */
 export const isWebUrl = (url) => /^https?:\/\/\S/i.test(url ?? '');
 
+/** The link of an encrypted file, whose fragment is the key (XEP-0454). @param {string | undefined} url */
+export const isEncryptedUrl = (url) => /^aesgcm:/i.test(url ?? '');
+
+/** Where a file is stored, without any key. @param {string} link */
+export const webUrlOf = (link) => link.replace(/^aesgcm:/i, 'https:').split('#')[0];
+
 /** The fields that are known, and no others. @param {FileInfo} file @returns {FileInfo} */
 export function infoOf(file) {
     const numbers = NUMBERS.flatMap((name) => (file[name] ? [[name, file[name]]] : []));
@@ -113,7 +119,7 @@ function urlIn(sources) {
 }
 
 /** @param {Element | undefined} metadata @param {string | undefined} url @returns {NonNullable<Message['file']>} */
-function fileOf(metadata, url) {
+export function fileOf(metadata, url) {
     /** @type {FileInfo} */
     const file = {
         name: plain(metadata?.getChildText('name') || nameIn(url ?? '')),

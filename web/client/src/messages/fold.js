@@ -327,8 +327,8 @@ function quotationOf(item, index) {
 
     const key = keyOf(original.record);
     if (original.retracted) return { id, key, text: '', isRetracted: true };
-    const { text = '', file } = original.content ?? {};
-    return { id, key, text, ...(file && { file }) };
+    const { text = '', file, encryption } = original.content ?? {};
+    return { id, key, text, ...(file && { file }), ...(encryption && { isEncrypted: true }) };
 }
 
 /** @param {Item} item @param {Index} index @returns {Message} */

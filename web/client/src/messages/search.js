@@ -33,7 +33,7 @@ export async function search({ session, groups }, words, conversation) {
 function resultsIn(address, records, changes, words) {
     /** @param {MessageRecord} record */
     const belongs = ({ conversation }) => conversation === address;
-    const found = records.filter((record) => belongs(record) && !isOnlyQuoted(record, words));
+    const found = records.filter((record) => belongs(record) && !isEncrypted(record) && !isOnlyQuoted(record, words));
     const current = fold([...found, ...changes.filter(belongs)]);
     const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
     // The quoted message may have been retracted since.
@@ -41,6 +41,9 @@ function resultsIn(address, records, changes, words) {
         retracted.has(message.key) ? [] : { ...message, replyTo: message.replyTo && { id: message.replyTo.id, text: '' } },
     );
 }
+
+/** The server has found only its fallback text. @param {MessageRecord} record */
+const isEncrypted = (record) => record.kind === 'message' && record.content.encryption;
 
 /** @param {string} text */
 const simplify = (text) =>

@@ -19,7 +19,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {FileInfo} [file] Without a `uri` or a `url`, its bytes are stored separately.
  * @property {string} [uri] Where the device has the file.
  * @property {string} [url] The uploaded file.
- * @property {{id: string, to?: string, text: string}} [reply]
+ * @property {{id: string, to?: string, text: string, isEncrypted?: boolean}} [reply]
  * @property {readonly XmlElement[]} [elements]
  * @property {Mention[]} [mentions]
  * @property {string} [replaces]
@@ -28,6 +28,7 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {{id: string, emojis: string[]}} [reactions]
  * @property {boolean} [mayBeOvertaken] Whether its upload runs beside the queue.
  * @property {boolean} [isForwarded] Its `uri` is then the original's URL.
+ * @property {boolean} [isEncrypted] It must be, because its original was, or its conversation when it was queued or uploaded.
  * @property {boolean} [mayBeUnencrypted] The user's consent, for reactions in an encrypted conversation.
  * @property {string} [changes] The key of the message that this edits, retracts or reacts to.
  *
@@ -44,7 +45,6 @@ import { nextMessage, nextUpload } from './turns.js';
  * @property {number} tab The tab that has queued it, or made the last attempt.
  * @property {string} [captionOf] The id of the entry with the file that this text belongs to.
  * @property {number} [uploadingAt] It shows the other tabs that the upload is still running.
- * @property {boolean} [isEncrypted] Whether its conversation was, when it was queued or its file was uploaded.
  * @property {Attempt} [attempt]
  * @property {{state: 'failed' | 'unconfirmed', error: Reason}} [failure]
  *
@@ -104,13 +104,14 @@ export class Outbox {
         const { session, groups } = this.#parts;
         await session.prepared;
         session.assertRunning();
-        const isEncrypted = session.cipher?.isEncrypted(to) || undefined;
+        const isEncrypted = payloads[0].isEncrypted || session.cipher?.isEncrypted(to) || undefined;
         const isGroup = Boolean(groups.find(to));
         const progress = { to, isGroup, isEncrypted, time: session.clock.now(), tab: this.#storage.tab };
         /** @type {Entry[]} */
         const added = [];
         for (const { isCaption, ...payload } of payloads) {
             const entry = { ...payload, ...progress, id: randomId(), captionOf: isCaption ? added.at(-1)?.id : undefined };
+            if (entry.reply?.isEncrypted && !isEncrypted) entry.reply = { ...entry.reply, text: '' };
             // This throws if the app's elements are invalid.
             const { kind } = this.recordOf(entry);
             // No timeline would show such a message, or its failure.

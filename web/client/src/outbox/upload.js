@@ -3,6 +3,7 @@
 import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, logUnexpected } from '../errors.js';
+import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -51,9 +52,7 @@ export async function upload(session, connection, outbox, entry) {
     }
     beat();
     try {
-        const body = await (entry.isForwarded
-            ? (session.cipher?.download(entry) ?? download(session, connection, entry))
-            : bodyOf(session, entry));
+        const body = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry));
         const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
         await outbox.change(entry, uploaded);
     } finally {
@@ -132,10 +131,15 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
  */
 export async function deleteFiles({ services }, connection, urls) {
     for (const link of services?.uploads ? urls : []) {
-        // The fragment of an encrypted file's URL is its key (XEP-0454).
-        const url = link.replace(/^aesgcm:/i, 'https:').split('#')[0];
+        const url = webUrlOf(link);
         await connection.request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads).catch(logUnexpected);
     }
+}
+
+/** @param {Session} session @param {Connection} connection @param {Entry} entry */
+async function copyOf(session, connection, { uri = '' }) {
+    const file = await download(session, connection, webUrlOf(uri));
+    return file && isEncryptedUrl(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
 
 /**
@@ -143,9 +147,9 @@ export async function deleteFiles({ services }, connection, urls) {
  * be in the device's own network, so only the user's server is asked. Without a result, the link is forwarded.
  * @param {Session} session
  * @param {Connection} connection
- * @param {Entry} entry
+ * @param {string} uri
  */
-async function download({ options, services, account }, connection, { uri = '' }) {
+async function download({ options, services, account }, connection, uri) {
     /** @param {string} url */
     const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
     const host = hostOf(uri);

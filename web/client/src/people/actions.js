@@ -9,6 +9,7 @@ import { invitationLink, mayInvite } from './invitations.js';
 /** @import { Parts } from '../chat.js' */
 
 const SHOW = { online: undefined, away: 'away', busy: 'dnd' };
+const REPORTED_CHARACTERS = 4096;
 
 /** @param {Parts} parts @returns {import('../../api.js').People} */
 export function peopleActions(parts) {
@@ -26,10 +27,12 @@ export function peopleActions(parts) {
         remove: async (address) => remove(parts, normalise(address)),
         block: (address) => changeBlock('block', address),
         unblock: (address) => changeBlock('unblock', address),
-        report({ conversation, nickname, ids }, reason) {
+        report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
             const by = nickname ? conversation : session.account;
             const evidence = ids.stanza && xml('stanza-id', { xmlns: ns.STANZA_ID, by, id: ids.stanza });
-            const report = xml('report', { xmlns: ns.REPORTING, reason: `urn:xmpp:reporting:${reason}` }, evidence);
+            const body = includesText && encryption && [text, file?.url].filter(Boolean).join('\n').slice(0, REPORTED_CHARACTERS);
+            const decrypted = body && xml('decrypted', { xmlns: ns.EIDER_REPORT, id: ids.stanza }, body);
+            const report = xml('report', { xmlns: ns.REPORTING, reason: `urn:xmpp:reporting:${reason}` }, evidence, decrypted);
             return changeBlock('block', nickname ? `${conversation}/${nickname}` : conversation, report);
         },
         find: (words) => finder.find(words),

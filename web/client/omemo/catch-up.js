@@ -1,0 +1,119 @@
+// Takes the keys of all messages that have arrived while this device was away, whether or not the user opens their conversations.
+// One session serves a person's chat and groups, and can skip only so many messages. The archives are therefore merged by time.
+
+import { Signal } from '../src/live.js';
+
+/** @import { Archive, RawRow } from '../src/messages/archive.js' */
+/** @import { Connection } from '../src/protocol/connection.js' */
+
+/**
+ * @typedef {object} Cursor
+ * @property {string} name The address of the account or the group.
+ * @property {Archive} archive
+ * @property {number} since
+ * @property {number} time Of the last row that was handled.
+ * @property {string} [after]
+ * @property {RawRow[]} rows
+ * @property {boolean} isComplete
+ * @property {unknown} [error]
+ */
+
+const PAGE_ROWS = 250;
+/** An archive's order can differ a little from that of its timestamps. */
+const OVERLAP_MS = 60_000;
+
+/** @param {Cursor} cursor */
+const nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
+
+export class CatchUp {
+    /** No archive has a message left. @type {Signal<void>} */
+    completed = new Signal();
+    #base;
+    #handle;
+    /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
+    #run;
+
+    /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
+    constructor(base, handle) {
+        const { session, tools, vault } = base;
+        this.#base = base;
+        this.#handle = handle;
+        const job = new tools.Job(session, async (connection) => {
+            const error = await this.attempted(connection);
+            if (!error) return;
+            this.#run = undefined;
+            throw error;
+        });
+        for (const on of [session.online.on, vault.conversations.subscribe]) on(() => job.schedule());
+    }
+
+    /**
+     * Resolves when each archive has been read on this connection, or with the error of one that is down.
+     * @param {Connection} connection
+     */
+    attempted(connection) {
+        const { vault, groups } = this.#base;
+        const addresses = vault.conversations.get().flatMap(({ address }) => (groups.find(address) ? address : []));
+        const key = addresses.sort().join(' ');
+        if (this.#run?.connection !== connection || this.#run.groups !== key) {
+            const earlier = this.#run?.done.catch(() => {});
+            const done = Promise.resolve(earlier).then(() => this.#readAll(connection, addresses));
+            done.catch(() => this.#run?.done === done && (this.#run = undefined));
+            this.#run = { connection, groups: key, done };
+        }
+        return this.#run.done;
+    }
+
+    /** @param {Connection} connection @param {string[]} addresses */
+    async #readAll(connection, addresses) {
+        const { vault, groups, tools, session } = this.#base;
+        const keys = await vault.keys.load();
+        if (!keys) return undefined;
+        const positions = new Map(await vault.positions.load());
+        /** @type {Cursor[]} */
+        const cursors = [undefined, ...addresses].map((address) => {
+            const name = address ?? session.account;
+            const time = positions.get(name) ?? keys.createdAt;
+            const archive = new tools.Archive(connection, groups, address);
+            return { name, archive, time, since: time - OVERLAP_MS, rows: [], isComplete: false };
+        });
+
+        for (;;) {
+            await Promise.all(cursors.map((cursor) => this.#fill(cursor)));
+            if (connection.error) throw connection.error;
+            const waiting = cursors.filter(({ rows }) => rows.length > 0);
+            if (waiting.length === 0) break;
+
+            const cursor = waiting.reduce((oldest, other) => (nextTime(other) < nextTime(oldest) ? other : oldest));
+            const time = Math.min(nextTime(cursor), session.clock.now());
+            await this.#handle(/** @type {RawRow} */ (cursor.rows.shift()));
+            cursor.time = Math.max(cursor.time, time);
+            if (cursor.rows.length === 0 && cursor.time !== positions.get(cursor.name)) await this.#save(cursor);
+        }
+
+        const error = cursors.find((cursor) => cursor.error)?.error;
+        if (!error) this.completed.emit();
+        return error;
+    }
+
+    /** @param {Cursor} cursor */
+    async #fill(cursor) {
+        const { archive, since, after, rows, isComplete } = cursor;
+        if (rows.length > 0 || isComplete) return;
+        try {
+            const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+            cursor.after = page?.rows.at(-1)?.id;
+            cursor.rows = page?.rows ?? [];
+            // An archive without paging would repeat its page.
+            cursor.isComplete = !page || page.isComplete || cursor.after === after;
+        } catch (error) {
+            Object.assign(cursor, { error, isComplete: true });
+        }
+    }
+
+    /** @param {Cursor} cursor */
+    #save({ name, time }) {
+        const { vault } = this.#base;
+        return vault.locked(() => vault.positions.update((all) => [...new Map(all).set(name, time)]));
+    }
+}

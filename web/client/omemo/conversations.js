@@ -1,0 +1,104 @@
+// Decides which conversations are encrypted: those in which somebody has encrypted, until the user turns that off.
+
+import { resourceOf } from '../src/protocol/address.js';
+import { OMEMO } from './envelope.js';
+
+/** @import { Group } from '../src/groups/group.js' */
+/** @import { MessageRecord } from '../src/messages/record.js' */
+/** @import { Connection } from '../src/protocol/connection.js' */
+/** @import { Element } from '../vendor/xmpp.js' */
+/** @import { StoredConversation } from './vault.js' */
+
+/** One that is forgotten is found again in its archive. */
+const CONVERSATIONS_MAX = 5000;
+
+/** Only then do its members know everybody who may read. @param {Group} group */
+export const canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
+
+export class Conversations {
+    #base;
+    /**
+     * The conversations whose archive was searched on a connection. Later messages arrive live.
+     * @type {Map<string, Connection>}
+     */
+    #searched = new Map();
+    /** By group. @type {Map<string, Promise<void>>} */
+    #describing = new Map();
+
+    /** @param {import('./cipher.js').Base} base */
+    constructor(base) {
+        this.#base = base;
+    }
+
+    /** @param {string} address */
+    get(address) {
+        return this.#base.vault.conversations.get().find((one) => one.address === address);
+    }
+
+    /** @param {string} address */
+    isEncrypted(address) {
+        return !this.#base.isOff && Boolean(this.get(address)?.isEncrypted);
+    }
+
+    /**
+     * The same, after a look at the newest messages, which this device need not have seen.
+     * @param {Connection} connection
+     * @param {string} address
+     */
+    async isEncryptedByNow(connection, address) {
+        const { tools, groups, vault, isOff } = this.#base;
+        if (isOff) return false;
+        await vault.conversations.load();
+        if (this.isEncrypted(address) || this.#searched.get(address) === connection) return this.isEncrypted(address);
+
+        const group = groups.find(address);
+        await group?.ready(connection);
+        if (resourceOf(address) || (group && !canEncrypt(group))) return false;
+        const page = await new tools.Archive(connection, groups, address).rawPage({ before: '' }).catch(tools.ignoreRefusal);
+        for (const { record, stanza } of page?.rows ?? []) {
+            if (record && stanza) await this.note(record, stanza);
+        }
+        this.#searched.set(address, connection);
+        return this.isEncrypted(address);
+    }
+
+    /** @param {MessageRecord} record @param {Element} stanza */
+    async note({ conversation, kind, time }, stanza) {
+        const { groups, vault, isOff } = this.#base;
+        const encrypted = stanza.getChild('encrypted', OMEMO);
+        const isFromThisDevice = encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
+        if (isOff || kind !== 'message' || !encrypted?.getChild('payload') || isFromThisDevice || resourceOf(conversation))
+            return;
+        /** @param {StoredConversation | undefined} known */
+        const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
+        if (!isNews(this.get(conversation))) return;
+
+        const group = groups.find(conversation);
+        if (group && !group.info) await this.#describe(group);
+        if (group && !canEncrypt(group)) return;
+        await this.change(conversation, (known) => (isNews(known) ? { isEncrypted: true } : {}));
+    }
+
+    /** @param {string} address @param {(known: StoredConversation) => Partial<StoredConversation>} changes */
+    async change(address, changes) {
+        const { session, vault } = this.#base;
+        session.assertRunning();
+        await vault.conversations.update((all) => {
+            const known = all.find((one) => one.address === address) ?? { address, isEncrypted: false, leftOut: [] };
+            return [...all.filter((one) => one !== known), { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
+        });
+    }
+
+    /** @param {Group} group */
+    #describe(group) {
+        const { session, tools } = this.#base;
+        if (session.connection && !this.#describing.has(group.address)) {
+            const request = group.describe(session.connection).catch(tools.logUnexpected);
+            this.#describing.set(
+                group.address,
+                request.finally(() => this.#describing.delete(group.address)),
+            );
+        }
+        return this.#describing.get(group.address);
+    }
+}
