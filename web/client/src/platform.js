@@ -40,7 +40,12 @@ export function randomId() {
 export const binary = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
 
 /** @param {string} text One character for each byte. */
-export const fromBinary = (text) => Uint8Array.from(text, (byte) => byte.charCodeAt(0));
+export function fromBinary(text) {
+    // `Uint8Array.from` takes many times as long.
+    const bytes = new Uint8Array(text.length);
+    for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
+    return bytes;
+}
 
 /** @param {string} text */
 export function utf8(text) {
