@@ -1,9 +1,10 @@
 // Reloads and tabs in Chromium, with IndexedDB. The page loads the library's modules without a bundler.
-/* global chat, conversation, timeline */
+/* global chat, conversation, encryption, timeline */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { launchChromium, serveLibrary } from "./support/chromium.js";
 import { archivedTexts, equals, REPOSITORY } from "./support/devices.js";
+import { Tab } from "./support/encrypted.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, eventually, PASSWORD } from "./support/servers.js";
 
@@ -11,10 +12,10 @@ const server = await new Eider().start();
 const [anna, bert] = await Promise.all(["anna", "bert"].map((name) => server.addUser(name)));
 const ORIGIN = serveLibrary(`${REPOSITORY}/web/client`);
 
-async function load({ page, proxy }, password) {
+async function load({ page, proxy }, password, isEncrypted) {
   await page.goto(ORIGIN, { timeout: 0 });
   await page.evaluate(
-    async (options, peer, port) => {
+    async (options, peer, port, isEncrypted) => {
       const { createChat, indexedDbStore } = await import("/index.js");
       const rewriteUploadUrl = (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${port}`);
       // From a message with "unanswered" on, the page hears nothing more on that connection.
@@ -24,13 +25,15 @@ async function load({ page, proxy }, password) {
           super.send(frame);
         }
       }
-      window.chat = createChat({ ...options, store: indexedDbStore(), rewriteUploadUrl, WebSocket: Socket });
+      window.encryption = isEncrypted ? (await import("/omemo/index.js")).omemo() : undefined;
+      window.chat = createChat({ ...options, store: indexedDbStore(), encryption, rewriteUploadUrl, WebSocket: Socket });
       window.conversation = chat.conversation(peer);
       window.timeline = conversation.timeline();
     },
     { url: proxy.url, address: anna, password },
     bert,
     server.port,
+    isEncrypted,
   );
 }
 
@@ -54,10 +57,10 @@ test("in Chromium", async (t) => {
   const browser = await launchChromium();
   t.after(() => browser.close());
   const errors = [];
-  async function openTab(password) {
+  async function openTab(password, isEncrypted) {
     const tab = { page: await browser.newPage(), proxy: await Proxy.start(() => server.port) };
     tab.page.on("pageerror", (error) => errors.push(error));
-    await load(tab, password);
+    await load(tab, password, isEncrypted);
     await hasState(tab, "online");
     return tab;
   }
@@ -108,6 +111,21 @@ test("in Chromium", async (t) => {
     await hasState(second, "logged-out");
     await load(second);
     await hasState(second, "logged-out");
+  });
+
+  await t.test("two tabs share their keys, and read everything again after a reload", async () => {
+    const peer = await Tab.open(server, bert);
+    t.after(() => peer.chat.close());
+    await load(second, PASSWORD, true);
+    await eventually(() => second.page.evaluate(() => Boolean(encryption.device.get())));
+    const other = await openTab(undefined, true);
+    const texts = async (tab) => (await shown(tab, "sent")).slice(-3).sort();
+    await peer.omemo.setEncrypted(anna, true);
+    await peer.say(anna, "secret");
+    await Promise.all([send(second, "secret 1"), send(other, "secret 2")]);
+    for (const text of ["secret 1", "secret 2"]) assert.ok((await peer.sees(anna, text)).encryption);
+    await load(second, undefined, true);
+    for (const tab of [second, other]) await equals(() => texts(tab), ["secret", "secret 1", "secret 2"]);
   });
   assert.deepEqual(errors, []);
 });

@@ -54,12 +54,13 @@ test("it loads by require with its types, and lets a server that renders a page 
     `${cwd}/render.cts`,
     `import { type Store, createChat, indexedDbStore } from "eider-client";
     import { fileStore } from "eider-client/node";
+    import { omemo } from "eider-client/omemo";
     const stores: Store[] = [indexedDbStore(), fileStore("data")];
-    console.log(typeof createChat, stores.length);`,
+    console.log(typeof createChat, stores.length, omemo().protocol);`,
   );
   const options = "--strict --skipDefaultLibCheck --module node16 --target es2022 render.cts";
   await inProject(`${tools}/library/node_modules/.bin/tsc`, options.split(" "));
-  assert.equal(await inProject("timeout", ["60", "node", "render.cjs"]), "function 2\n");
+  assert.equal(await inProject("timeout", ["60", "node", "render.cjs"]), "function 2 eu.siacs.conversations.axolotl\n");
 });
 
 test("it chats under Jest, in Node.js and in jsdom", async () => {

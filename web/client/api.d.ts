@@ -222,8 +222,8 @@ export interface Conversation {
 
     /**
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
-     * A contact learns that, and so does a private group of up to 32 people. Encrypted messages and files without a URL remain
-     * unread, unless a readable message follows them.
+     * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
+     * remain unread, unless a readable message follows them.
      */
     markRead(message: Message): void;
     setFlags(flags: Partial<Flags>): Promise<void>;

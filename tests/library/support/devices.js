@@ -8,7 +8,8 @@ import { eventually, PASSWORD } from "./servers.js";
 
 export const REPOSITORY = fileURLToPath(new URL("../../..", import.meta.url));
 export const WebSocket = createRequire(`${REPOSITORY}/target/tools/library/`)("ws");
-export const library = await import(`${process.env.LIBRARY ?? `${REPOSITORY}/web/client`}/index.js`);
+export const LIBRARY = process.env.LIBRARY ?? `${REPOSITORY}/web/client`;
+export const library = await import(`${LIBRARY}/index.js`);
 
 // The library logs the exceptions that it survives. None is expected here.
 console.error = (error) => {
@@ -134,8 +135,8 @@ export async function plainSession(server, address, work) {
   return work(exchange).finally(() => socket.terminate());
 }
 
-/** The bodies in an archive, including the duplicates that a timeline would hide. */
-export const archivedTexts = (server, address, archive = address) =>
+/** The bodies in an archive, including the duplicates that a timeline would hide. `part` can select something else. */
+export const archivedTexts = (server, address, archive = address, part = /queryid=.*<body>(.*?)<\/body>/s) =>
   plainSession(server, address, async (exchange) => {
     const texts = [];
     for (let after = ""; ;) {
@@ -143,7 +144,7 @@ export const archivedTexts = (server, address, archive = address) =>
         `<iq type='set' id='q' to='${archive}'><query xmlns='urn:xmpp:mam:2' queryid='q'>
         <set xmlns='http://jabber.org/protocol/rsm'><max>250</max>${after}</set></query></iq>`,
       ]);
-      texts.push(...frames.flatMap((frame) => frame.match(/queryid=.*<body>(.*?)<\/body>/s)?.[1] ?? []));
+      texts.push(...frames.flatMap((frame) => frame.match(part)?.[1] ?? []));
       const answer = frames.find((frame) => frame.startsWith("<iq"));
       assert.match(answer, /<fin/);
       if (/complete=.true/.test(answer)) return texts;

@@ -59,8 +59,9 @@ export class Clock {
     Date.now = () => now() + this.#days * 86_400_000;
   }
 
-  async skipDay() {
-    writeFileSync(`${this.#file}.new`, `+${++this.#days}d`);
+  async skipDay(count = 1) {
+    this.#days += count;
+    writeFileSync(`${this.#file}.new`, `+${this.#days}d`);
     renameSync(`${this.#file}.new`, this.#file);
     // libfaketime reads the file again when its cache has expired.
     await setTimeout(2100);

@@ -1,0 +1,373 @@
+// Encryption between clients of the library, against a real server.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { cpSync } from "node:fs";
+import { describe, test } from "node:test";
+import { archivedTexts, deviceOf, equals, LIBRARY, people as plainPeople } from "./support/devices.js";
+import { listedDevices, listOf, OMEMO, omemo, publish, Puppet, readNode, Tab } from "./support/encrypted.js";
+import { Clock, Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
+
+const clock = new Clock();
+const server = await new Eider({ env: clock.env }).start();
+let count = 0;
+const addUser = (name) => server.addUser(`${name}-${++count}`);
+
+async function open(t, address, browser) {
+  const tab = await Tab.open(server, address, browser);
+  t.after(() => tab.chat.close());
+  return tab;
+}
+
+const people = (t, ...names) => Promise.all(names.map(async (name) => open(t, await addUser(name))));
+const puppetFor = async (tab, id = 7) => (await new Puppet(server, await addUser("puppet"), id).publish()).meet(tab);
+const shown = (tab, peer) => tab.messages(peer).map(({ text, encryption }) => encryption?.problem ?? text);
+const failure = (tab, peer) => eventually(() => tab.messages(peer).find(({ error }) => error) ?? false);
+const notices = (tab) => tab.omemo.notices.get().map(({ type, person, device }) => [type, person, device]);
+const emptyMessages = (tab) => tab.sent.filter((frame) => frame.includes("<header") && !frame.includes("<payload"));
+
+async function encryptedChat(t) {
+  const [anna, bert] = await people(t, "anna", "bert");
+  await anna.omemo.setEncrypted(bert.address, true);
+  await anna.say(bert, "first");
+  await bert.sees(anna, "first");
+  return [anna, bert];
+}
+
+async function reload(tab, options) {
+  await tab.crash();
+  tab.start(options);
+  await tab.online();
+}
+
+/** Its members are subscribed, so they need not join. */
+async function createGroup(owner, ...members) {
+  const group = `group${++count}@conference.localhost`;
+  await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", owner.address, "--subscribe");
+  await server.command("room", "set", group, ...members.flatMap(({ address }) => ["--member", address]), "--subscribe");
+  return group;
+}
+
+describe("encryption", { concurrency: 3 }, () => {
+  test("a chat is encrypted once somebody has encrypted there, and stays readable", async (t) => {
+    const [anna, bert] = await people(t, "anna", "bert");
+    assert.equal((await bert.say(anna, "plain")).encryption, undefined);
+    await anna.omemo.setEncrypted(bert.address, true);
+    await anna.say(bert, "question");
+    const question = await bert.sees(anna, "question");
+    assert.deepEqual(question.encryption, { device: anna.id });
+    assert.deepEqual(bert.omemo.conversations.get(), [{ address: anna.address, isEncrypted: true, leftOut: [] }]);
+    await bert.with(anna).edit(await bert.say(anna, "anser", { replyTo: question }), "answer");
+    assert.equal((await anna.sees(bert, "answer")).replyTo.text, "question");
+    assert.doesNotMatch((await archivedTexts(server, anna.address)).join(), /question|answ?er/);
+    assert.deepEqual(await anna.chat.search("encrypted"), []);
+
+    await reload(anna);
+    for (const tab of [anna, await open(t, anna.address, anna.browser)]) {
+      await equals(() => shown(tab, bert), ["plain", "question", "answer"]);
+    }
+
+    // It has not opened the chat before it writes.
+    const laptop = await open(t, anna.address);
+    await laptop.with(bert).send({ text: "later" }, { waitUntilStored: true });
+    await equals(() => shown(laptop, bert), ["plain", "not-for-this-device", "not-for-this-device", "later"]);
+    for (const [tab, peer] of [
+      [anna, bert],
+      [bert, anna],
+    ]) {
+      assert.deepEqual((await tab.sees(peer, "later")).encryption, { device: laptop.id });
+      await equals(() => notices(tab), [["new-device", anna.address, laptop.id]]);
+      await equals(() => tab.summary(peer).latest.text, "later");
+    }
+    await bert.omemo.dismiss(anna.address);
+    assert.deepEqual(notices(bert), []);
+  });
+
+  test("nothing leaves in the clear without the user's choice", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const conversation = anna.with(bert);
+    const first = await anna.sees(bert, "first");
+    for (const action of [
+      () => conversation.setReactions(first, ["👍"]),
+      () => conversation.send({ elements: [{ name: "order", attrs: { xmlns: "urn:example" } }] }),
+    ]) {
+      await action();
+      const failed = await failure(anna, bert);
+      assert.equal(failed.error.code, "cannot-encrypt");
+      await conversation.discard(failed);
+    }
+    await conversation.send({ file: new File(["content"], "a.png") }, { waitUntilStored: true });
+    const photo = await eventually(() => anna.messages(bert).find(({ file }) => file?.url) ?? false);
+    await assert.rejects(anna.with(anna).forward(photo), { code: "cannot-encrypt" });
+    await assert.rejects(anna.omemo.download(photo.file.url.replace(/.{8}$/, "00000000")), { code: "download-failed" });
+
+    await anna.omemo.setEncrypted(bert.address, false);
+    const reply = await anna.say(bert, "plain", { replyTo: first });
+    await conversation.edit(reply, "still plain");
+    await conversation.edit(first, "first, edited");
+    assert.ok((await bert.sees(anna, "first, edited")).encryption);
+    assert.equal((await bert.sees(anna, "still plain")).encryption, undefined);
+    assert.doesNotMatch(anna.sent.join(), /first|👍|urn:example|aesgcm|a\.png/);
+    await bert.say(anna, "encrypted again");
+    await equals(() => anna.omemo.conversations.get()[0].isEncrypted, true);
+
+    await conversation.setReactions(first, ["👍"], { mayBeUnencrypted: true });
+    await equals(() => bert.messages(anna)[0].reactions.length, 1);
+    await anna.with(anna).forward(photo, { mayBeUnencrypted: true, waitUntilStored: true });
+    const { file } = await eventually(() => anna.messages(anna).find((message) => message.file?.url) ?? false);
+    assert.equal(await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text(), "content");
+
+    const reported = await bert.sees(anna, "first, edited");
+    await bert.chat.people.report(reported, "spam");
+    assert.doesNotMatch(bert.sent.join(), /edited/);
+    await bert.chat.people.report(reported, "spam", { includesText: true });
+    assert.match(bert.sent.join(), /<decrypted [^>]*>first, edited</);
+  });
+
+  test("a group names members without keys, and gives none to those who were removed", async (t) => {
+    const [anna, bert, carla] = await people(t, "anna", "bert", "carla");
+    const [dora] = await plainPeople(t, server, "dora");
+    const group = await createGroup(anna, bert, carla, dora);
+    await anna.omemo.setEncrypted(group, true);
+    assert.deepEqual(await anna.omemo.withoutKeys(group), [dora.address]);
+    await anna.with(group).send({ text: "hello" });
+    const failed = await failure(anna, group);
+    assert.deepEqual([failed.error.code, await archivedTexts(server, anna.address, group)], ["missing-keys", []]);
+
+    const heard = [];
+    carla.chat.onMessage(({ text }) => heard.push(text));
+    await anna.omemo.leaveOut(group, [dora.address]);
+    await anna.with(group).retry(failed);
+    assert.equal((await bert.sees(group, "hello")).sender, anna.address);
+    await equals(() => [heard, carla.summary(group)?.latest?.text], [["hello"], "hello"]);
+
+    await anna.chat.groups.setRole(group, carla.address, "none");
+    await anna.say(group, "without her");
+    const frame = anna.sent.findLast((one) => one.includes("<payload"));
+    assert.deepEqual([frame.includes(`rid="${bert.id}"`), frame.includes(`rid="${carla.id}"`)], [true, false]);
+
+    await anna.chat.groups.setPublic(group, true);
+    await reload(anna);
+    await assert.rejects(anna.with(group).send({ text: "public" }, { waitUntilStored: true }), { code: "cannot-encrypt" });
+  });
+
+  test("a changed key is not trusted until the user accepts it", async (t) => {
+    const [anna] = await people(t, "anna");
+    const puppet = await puppetFor(anna);
+    await puppet.say(anna.address, "real");
+    await anna.sees(puppet, "real");
+    const [original] = await anna.omemo.devices(puppet.address);
+    assert.deepEqual([original.trust, notices(anna)], ["trusted", []]);
+
+    const impostor = (await new Puppet(server, puppet.address, puppet.id).publish()).meet(anna);
+    await impostor.say(anna.address, "doubtful");
+    assert.equal((await anna.sees(puppet, "doubtful")).encryption.problem, "untrusted");
+    assert.deepEqual(notices(anna), [["changed-key", puppet.address, puppet.id]]);
+    await assert.rejects(anna.with(puppet).send({ text: "secret" }, { waitUntilStored: true }), { code: "missing-keys" });
+
+    const [changed] = await anna.omemo.devices(puppet.address);
+    assert.ok(changed.trust === "changed" && changed.fingerprint !== original.fingerprint);
+    await assert.rejects(anna.omemo.setTrust(puppet.address, { ...changed, fingerprint: "0" }, "trusted"), { code: "invalid" });
+    await anna.omemo.setTrust(puppet.address, changed, "verified");
+    await anna.with(puppet).retry(await failure(anna, puppet));
+    await anna.drained();
+    await reload(anna);
+    await equals(() => shown(anna, puppet), ["real", "doubtful", "secret"]);
+
+    await anna.omemo.setTrust(puppet.address, changed, "distrusted");
+    assert.deepEqual(await anna.omemo.withoutKeys(puppet.address), [puppet.address]);
+  });
+
+  test("a broken session repairs itself", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await bert.say(anna, "second");
+    await anna.sees(bert, "second");
+    await bert.crash();
+    for (const key of bert.browser.values.keys()) if (key.includes("omemo/people")) bert.browser.values.delete(key);
+    bert.start();
+    await anna.say(bert, "lost");
+    await equals(() => emptyMessages(bert).length, 1);
+    await bert.say(anna, "what?");
+    await anna.sees(bert, "what?");
+    await anna.say(bert, "repaired");
+    await equals(() => shown(bert, anna), ["first", "second", "failed", "what?", "repaired"]);
+    await equals(() => [emptyMessages(bert).length, anna.texts(bert).length, notices(anna)], [1, 5, []]);
+  });
+
+  test("a device that only reads answers a long run of messages", async (t) => {
+    const [anna] = await people(t, "anna");
+    const puppet = await puppetFor(anna);
+    const messages = [];
+    while (messages.length < 53) messages.push(await puppet.encrypt(`${messages.length}`));
+    await anna.chat.people.add(puppet.address);
+    await puppet.send(anna.address, ...messages);
+    await equals(() => emptyMessages(anna).length, 1);
+  });
+
+  test("a kill after any write loses nothing", async (t) => {
+    const [anna] = await people(t, "anna");
+    /** Returns whether the tab has got that far. */
+    async function killAfter(writes, action, isDone) {
+      let restarted;
+      anna.onWrite = (key) => key.includes("/omemo/") && --writes === 0 && (restarted = reload(anna));
+      await action();
+      await eventually(() => Boolean(restarted) || isDone());
+      anna.onWrite = () => {};
+      await restarted;
+      return Boolean(restarted);
+    }
+
+    const bert = await addUser("bert");
+    for (let writes = 1, isKilled = true; isKilled; writes++) {
+      // A new device has a new session, a notice and a prekey.
+      const sender = await open(t, bert);
+      await sender.omemo.setEncrypted(anna.address, true);
+      const [question, answer] = [`question ${writes}`, `answer ${writes}`];
+      const hasRead = () => anna.texts(bert).includes(question);
+      isKilled = await killAfter(writes, () => sender.with(anna).send({ text: question }), hasRead);
+      await anna.sees(bert, question);
+      const isSent = () => anna.chat.unsent.get().length === 0;
+      isKilled = (await killAfter(writes, () => anna.with(bert).send({ text: answer }), isSent)) || isKilled;
+      await Promise.all([sender.sees(anna, answer), anna.sees(bert, answer)]);
+      await sender.say(anna, `thanks ${writes}`);
+      await anna.sees(bert, `thanks ${writes}`);
+      await sender.chat.logout();
+      assert.ok(isKilled || writes > 3);
+    }
+  });
+
+  test("two tabs write at once", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const group = await createGroup(anna, bert);
+    await anna.omemo.setEncrypted(group, true);
+    const second = await open(t, anna.address, anna.browser);
+    const texts = [..."abcde"];
+    for (const text of texts) {
+      await Promise.all([anna.say(bert, text), second.say(group, text), bert.say(anna, text.toUpperCase())]);
+    }
+    await equals(() => shown(bert, group), texts);
+    for (const [tab, peer] of [
+      [bert, anna],
+      [anna, bert],
+      [second, bert],
+    ]) {
+      await equals(() => shown(tab, peer).sort().join(""), "ABCDEabcdefirst");
+    }
+  });
+
+  test("malformed messages and keys stop nothing", async (t) => {
+    const [anna] = await people(t, "anna");
+    const puppet = await puppetFor(anna);
+    const withKey = (bytes, isExchange) => (envelope) => Object.assign(envelope.keys[0], { bytes, isExchange });
+    const looping = Buffer.from("3322faffffff0f0000000000000000", "hex");
+    const damages = [
+      withKey(looping, true),
+      withKey(looping, false),
+      withKey(randomBytes(5000), true),
+      withKey(Buffer.of(), false),
+      ({ keys }) => (keys[0].isExchange = false),
+      ({ keys }) => (keys[0].bytes[90] ^= 1),
+      ({ payload }) => (payload[0] ^= 1),
+      (envelope) => (envelope.iv = Buffer.of()),
+      (envelope) => (envelope.device = "__proto__"),
+    ];
+    const messages = [`<encrypted xmlns='${OMEMO}'><payload>%</payload></encrypted>`];
+    for (const damage of damages) messages.push(await puppet.encrypt("damaged", damage));
+    const injected = "<x xmlns='jabber:x:oob'><url>https://example.org/a.png</url></x>";
+    await puppet.send(anna.address, ...messages, `<encrypted xmlns='${OMEMO}'/>`, (await puppet.encrypt("intact")) + injected);
+    await equals(() => shown(anna, puppet), [...messages.map(() => "failed"), "intact"]);
+    assert.equal(anna.messages(puppet).at(-1).file, undefined);
+
+    const other = await addUser("other");
+    const { bundle } = puppet;
+    const bundles = [
+      "<x xmlns='urn:example'/>",
+      bundle.replace(/(<identityKey>)[^<]*/, "$1!"),
+      bundle.replace(/(<signedPreKeySignature>)[^<]*/, `$1${randomBytes(64).toString("base64")}`),
+      bundle.replace(/<prekeys>.*<\/prekeys>/, ""),
+      bundle.replace(/(<preKeyPublic [^>]*>)[^<]*/g, `$1${Buffer.of(5, ...Buffer.alloc(32)).toString("base64")}`),
+    ];
+    for (const [index, one] of bundles.entries()) await publish(server, other, `bundles:${index + 1}`, one);
+    await publish(server, other, "devicelist", listOf("x", -1, 0, 2 ** 40, 1, 2, 3, 4, 5, 6));
+    assert.deepEqual([await anna.omemo.withoutKeys(other), await anna.omemo.devices(other)], [[other], []]);
+    await publish(server, other, "bundles:6", bundle);
+    assert.deepEqual(await anna.omemo.withoutKeys(other), []);
+  });
+
+  test("a device keeps its keys on the server until it logs out or is turned off", async (t) => {
+    const address = await addUser("anna");
+    await publish(server, address, "devicelist", listOf(1), "presence");
+    const [anna, laptop] = await Promise.all([open(t, address), open(t, address)]);
+    const second = await open(t, address, anna.browser);
+    const listed = async () => new Set(await listedDevices(server, address));
+    await equals(listed, new Set([1, anna.id, laptop.id]));
+    assert.match(await readNode(server, await addUser("stranger"), "devicelist", address), /<device /);
+    await publish(server, address, "devicelist", listOf(2));
+    await equals(listed, new Set([2, anna.id, laptop.id]));
+
+    await anna.omemo.setEncrypted(address, true);
+    await anna.say(anna, "note");
+    const { id } = anna;
+    assert.ok(await anna.chat.logout());
+    await equals(() => second.chat.status.get().state, "logged-out");
+    await equals(listed, new Set([2, laptop.id]));
+    assert.match(await readNode(server, address, `bundles:${id}`), /item-not-found/);
+    assert.deepEqual([...anna.browser.values.keys()], []);
+
+    await reload(laptop, { isOff: true });
+    await equals(listed, new Set([2]));
+    await laptop.sees(address, "note");
+    assert.equal((await laptop.say(address, "plain")).encryption, undefined);
+
+    // A login that has lost its keys replaces its device.
+    await reload(laptop);
+    const lost = await eventually(() => laptop.id);
+    await laptop.crash();
+    laptop.browser.values.delete(`${address}/omemo/keys`);
+    laptop.start();
+    await equals(listed, new Set([2, await eventually(() => laptop.id)]));
+    assert.ok(laptop.id !== lost && laptop.id >> 8 === lost >> 8);
+  });
+
+  test("it works with its own copy of the library's modules, and refuses a shared store without a lock", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const copy = scratch();
+    cpSync(LIBRARY, copy, { recursive: true });
+    await reload(bert, { encryption: import(`${copy}/omemo/index.js`).then((module) => module.omemo()) });
+    await bert.say(anna, "copy");
+    assert.ok((await anna.sees(bert, "copy")).encryption);
+
+    const { store } = anna.browser.connect(() => {});
+    const unsafe = await deviceOf(t, anna, { store: { ...store, lock: undefined }, encryption: omemo() });
+    await equals(() => unsafe.chat.status.get().error?.code, "invalid");
+  });
+});
+
+test("after weeks offline, everything can be read, and old keys are replaced", async (t) => {
+  const [anna] = await people(t, "anna");
+  const [puppet, other] = [await puppetFor(anna), await puppetFor(anna, 8)];
+  const group = await createGroup(anna, puppet);
+  await puppet.say(group, "before");
+  await equals(() => anna.omemo.conversations.get().length, 1);
+  await anna.chat.close();
+
+  // No message is within the limit of the one before it in its own archive, and both senders have taken the same prekey.
+  const peers = [anna.address, group, anna.address, group];
+  for (const [index, to] of peers.entries()) {
+    puppet.skip(1100);
+    await puppet.say(to, `message ${index}`);
+  }
+  await other.say(anna.address, "same prekey");
+  const late = await puppetFor(anna, 9);
+  const keys = () => JSON.parse(Buffer.from(anna.browser.values.get(`${anna.address}/omemo/keys`)));
+  const signedPreKey = async () =>
+    (await readNode(server, anna.address, `bundles:${keys().id}`)).match(/signedPreKeyId=.(\d+)/)[1];
+  await clock.skipDay(40);
+
+  // Her token has expired.
+  anna.start({ password: PASSWORD });
+  await equals(() => shown(anna, group), ["before", "message 1", "message 3"]);
+  await equals(() => [shown(anna, puppet), shown(anna, other)], [["message 0", "message 2"], ["same prekey"]]);
+  await equals(async () => [await signedPreKey(), keys().usedPreKeys], ["2", []]);
+  await late.say(anna.address, "previous signed prekey");
+  await anna.sees(late, "previous signed prekey");
+});
