@@ -51,6 +51,8 @@ export class Clock {
     FAKETIME_TIMESTAMP_FILE: this.#file,
     FAKETIME_CACHE_DURATION: "1",
     FAKETIME_DONT_FAKE_MONOTONIC: "1",
+    // Otherwise timed waits return at once, and jemalloc's background threads take whole cores.
+    FAKETIME_FORCE_MONOTONIC_FIX: "0",
   };
 
   constructor() {
