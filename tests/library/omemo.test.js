@@ -119,8 +119,12 @@ describe("encryption", { concurrency: 3 }, () => {
     const reported = await bert.sees(anna, "first, edited");
     await bert.chat.people.report(reported, "spam");
     assert.doesNotMatch(bert.sent.join(), /edited/);
-    await bert.chat.people.report(reported, "spam", { includesText: true });
-    assert.match(bert.sent.join(), /<decrypted [^>]*>first, edited</);
+    await bert.chat.people.unblock(anna.address);
+    await bert.chat.people.report(reported, "abuse", { includesText: true });
+    const { id } = await eventually(
+      async () => (await server.command("report", "list")).find(({ reason }) => /abuse/.test(reason)) ?? false,
+    );
+    assert.match(JSON.stringify(await server.command("report", "show", `${id}`)), /first, edited/);
   });
 
   test("a group names members without keys, and gives none to those who were removed", async (t) => {
@@ -208,8 +212,8 @@ describe("encryption", { concurrency: 3 }, () => {
     /** Returns whether the tab has got that far. */
     async function killAfter(writes, action, isDone) {
       let restarted;
-      anna.onWrite = (key) => key.includes("/omemo/") && --writes === 0 && (restarted = reload(anna));
       await action();
+      anna.onWrite = (key) => key.includes("/omemo/") && --writes === 0 && (restarted = reload(anna));
       await eventually(() => Boolean(restarted) || isDone());
       anna.onWrite = () => {};
       await restarted;
@@ -326,6 +330,16 @@ describe("encryption", { concurrency: 3 }, () => {
     laptop.start();
     await equals(listed, new Set([2, await eventually(() => laptop.id)]));
     assert.ok(laptop.id !== lost && laptop.id >> 8 === lost >> 8);
+  });
+
+  test("a revocation removes the device's keys from the server", async (t) => {
+    const [anna] = await people(t, "anna");
+    const { id } = anna;
+    const [client] = await server.command("client", "list", anna.address);
+    await server.command("client", "revoke", anna.address, client.id);
+    await equals(() => anna.chat.status.get().state, "logged-out");
+    await equals(() => listedDevices(server, anna.address), []);
+    assert.match(await readNode(server, anna.address, `bundles:${id}`), /item-not-found/);
   });
 
   test("it works with its own copy of the library's modules, and refuses a shared store without a lock", async (t) => {

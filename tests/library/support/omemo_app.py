@@ -100,7 +100,7 @@ async def main():
     while not orders.done():
         try:
             await (await tasks.get())
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - The test fails on any.
             report(error=repr(error))
 
 
