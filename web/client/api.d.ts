@@ -108,7 +108,7 @@ export interface Chat {
     reconnect(): void;
     /** Disconnects, and keeps what is in the store. */
     close(): Promise<void>;
-    /** Removes the account from the store, with its outbox. Returns whether the server has ended the token and push, too. */
+    /** Removes the account from the store, with its outbox. Returns whether the server has dropped token, push and keys. */
     logout(): Promise<boolean>;
 }
 
