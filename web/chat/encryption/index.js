@@ -1,0 +1,8 @@
+// The second script, which only a browser with keys loads: the library's OMEMO, and the screens that need it.
+
+import { omemo } from '../../client/omemo/index.js';
+import { showEncryption } from './devices.js';
+import { askAboutMissingKeys, checkKeys, MissingKeys } from './missing-keys.js';
+import { DeviceNotices } from './notices.js';
+
+export { askAboutMissingKeys, checkKeys, DeviceNotices, MissingKeys, omemo, showEncryption };

@@ -1,0 +1,80 @@
+// How the rest of the page shows that something is encrypted, or cannot be.
+
+import { summaryOf } from '../state/session.js';
+import { serverSettings } from '../state/settings.js';
+import { texts } from '../texts/texts.js';
+import { Icon, IconButton } from '../ui/basics.js';
+import { html } from '../vendor/preact.js';
+import { othersEncrypt } from './consent.js';
+import { encryptedChats, encryption, encryptionOf, isEncrypted, useEncryption } from './state.js';
+
+/** @import { Message } from '../../client/api.js' */
+
+/** Why this browser cannot read a message, and what helps. @param {Message} message */
+export function whyUnreadable(message) {
+    const { obstacle } = encryption.get();
+    if (obstacle === 'off') return serverSettings.omemo ? texts.unreadableClassic : texts.unreadableOff;
+    if (obstacle) return obstacle === 'untrusted' ? texts.unreadableUntrusted : texts.unreadableUnavailable;
+    if (!message.encryption) return texts.unreadable;
+    return message.encryption.problem === 'failed' ? texts.unreadableFailed : texts.unreadableEarlier;
+}
+
+/** @param {{message: Message}} props */
+export function MessageLock({ message }) {
+    if (!message.encryption || message.unsupported || message.retracted) return null;
+    return html`<${Icon} name="Lock" label=${texts.endToEnd} />`;
+}
+
+/** @param {{parts: (Message | undefined)[]}} props A message and its caption. */
+export function UntrustedWarning({ parts }) {
+    const isUntrusted = parts.some((part) => part?.encryption?.problem === 'untrusted' && !part.retracted);
+    return isUntrusted && html`<p class="failure">${texts.untrustedMessage}</p>`;
+}
+
+/** It stands in the message field of an encrypted chat. @param {{address: string}} props */
+export function LockButton({ address }) {
+    const { loaded } = useEncryption();
+    const show = () => loaded?.showEncryption(address);
+    return isEncrypted(address) && html`<${IconButton} icon="Lock" look="lock" label=${texts.endToEnd} onClick=${show} />`;
+}
+
+/** What the user should know before writing. @param {{address: string, messages: readonly Message[]}} props */
+export function ComposerNotes({ address, messages }) {
+    const { loaded, obstacle } = useEncryption();
+    if (loaded && isEncrypted(address))
+        return html`<${loaded.DeviceNotices} address=${address} /><${loaded.MissingKeys} address=${address} />`;
+    const isExpected = (!obstacle && encryptionOf(address)) || othersEncrypt(address, messages);
+    return isExpected && html`<small class="composer-hint">${texts.notEncrypted}</small>`;
+}
+
+/**
+ * Opens the devices of a chat's people, or without an address those of the user.
+ * @param {string} [address]
+ * @returns {import('../ui/menu.js').MenuItem}
+ */
+export function encryptionItem(address) {
+    const { loaded, obstacle } = encryption.get();
+    const { isPublic = false, left = false } = address ? summaryOf(address) : {};
+    if (!loaded || obstacle || left || address?.includes('/') || (address && isPublic && !isEncrypted(address))) return false;
+    return { icon: 'Lock', label: texts.encryption, run: () => loaded.showEncryption(address) };
+}
+
+/** @param {{address?: string}} props Without an address, the search covers all chats. */
+export function SearchNote({ address }) {
+    useEncryption();
+    const isIncomplete = address ? encryptionOf(address) : encryptedChats().get().length > 0;
+    return isIncomplete && html`<small class="search-note">${texts.notSearched}</small>`;
+}
+
+/** The administrators have only the encrypted form. @param {{message: Message}} props */
+export function ReportChoice({ message }) {
+    if (message.unsupported === 'encrypted')
+        return html`<small>${texts.reportUnreadable}</small>`;
+    if (!message.encryption) return null;
+    return html`
+        <label class="choice">
+            <input type="checkbox" name="includesText" />
+            <span class="row-text">${texts.reportText}<small>${texts.reportTextHint}</small></span>
+        </label>
+    `;
+}

@@ -1,0 +1,71 @@
+// Starts end-to-end encryption for a login, and tells which chats use it. index.js and its imports load on demand.
+
+import { liveValue, useLive } from '../state/live.js';
+import { serverSettings, settingsLoaded } from '../state/settings.js';
+
+/** @import { EncryptedConversation, Omemo } from '../../client/omemo.js' */
+
+/**
+ * @typedef {object} EncryptionState
+ * @property {'off' | 'untrusted' | 'unavailable'} [obstacle] Why this browser encrypts nothing. `off` is the host's choice.
+ * @property {Omemo} [omemo] With `off`, it still reads earlier messages.
+ * @property {typeof import('./index.js')} [loaded]
+ */
+
+const HAS_KEYS = 'eiderHasKeys';
+const NONE = liveValue(/** @type {readonly EncryptedConversation[]} */ ([]));
+
+export const encryption = liveValue(/** @type {EncryptionState} */ ({}));
+let logins = 0;
+
+/** @param {boolean} isTrusted @returns {Promise<EncryptionState>} */
+async function load(isTrusted) {
+    await settingsLoaded;
+    const hasKeys = isTrusted && localStorage.getItem(HAS_KEYS) !== null;
+    const isOff = serverSettings.encryption === false;
+    if (isOff && !hasKeys) return { obstacle: 'off' };
+    if (!isTrusted) return { obstacle: 'untrusted' };
+    // Without the server's settings, only a browser that has keys knows that the host allows them.
+    if (!(serverSettings.encryption || hasKeys) || !globalThis.WebAssembly || !crypto.subtle) return { obstacle: 'unavailable' };
+    try {
+        const loaded = await import('./index.js');
+        return { loaded, omemo: loaded.omemo({ isOff }), obstacle: isOff ? 'off' : undefined };
+    } catch (error) {
+        console.warn('The page runs without encryption.', error);
+        return { obstacle: isOff ? 'off' : 'unavailable' };
+    }
+}
+
+/** The value for the library's option `encryption`. @param {boolean} isTrusted */
+export async function startEncryption(isTrusted) {
+    const login = ++logins;
+    const state = await load(isTrusted);
+    if (login === logins) encryption.set(state);
+
+    const { omemo } = state;
+    omemo?.device.subscribe((device) => device && localStorage.setItem(HAS_KEYS, 'true'));
+    // Firefox asks the user, so this waits until there is something to lose.
+    const stop = omemo?.conversations.subscribe((chats) => {
+        if (chats.length === 0) return;
+        stop?.();
+        navigator.storage?.persist?.().catch(console.warn);
+    });
+    return omemo;
+}
+
+export const forgetEncryption = () => localStorage.removeItem(HAS_KEYS);
+
+/** The chats that are or were encrypted. */
+export const encryptedChats = () => encryption.get().omemo?.conversations ?? NONE;
+
+/** @param {string} address */
+export const encryptionOf = (address) => encryptedChats().get().find((chat) => chat.address === address);
+
+/** Whether this browser encrypts new messages to the chat. @param {string} address */
+export const isEncrypted = (address) => Boolean(encryptionOf(address)?.isEncrypted);
+
+export function useEncryption() {
+    const state = useLive(encryption);
+    useLive(encryptedChats());
+    return state;
+}
