@@ -3,7 +3,7 @@
 import { acceptHandedOverLogin, fetchHandedOverLogin, resumeLogin } from './account/login.js';
 import { App } from './app.js';
 import { startRouting } from './state/route.js';
-import { loadSettings } from './state/settings.js';
+import { settingsLoaded } from './state/settings.js';
 import { loadLanguage } from './texts/texts.js';
 import { fitAboveKeyboard } from './ui/input.js';
 import { html, render } from './vendor/preact.js';
@@ -16,7 +16,7 @@ startRouting();
 fitAboveKeyboard();
 resumeLogin();
 
-const [login] = await Promise.all([handedOver, loadSettings(), loadLanguage()]);
+const [login] = await Promise.all([handedOver, settingsLoaded, loadLanguage()]);
 if (login) await acceptHandedOverLogin(login);
 document.body.replaceChildren();
 render(

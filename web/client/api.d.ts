@@ -23,7 +23,7 @@ export interface Options {
     /** The default is `memoryStore()`. */
     store?: Store;
     /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
-    encryption?: Encryption | Promise<Encryption>;
+    encryption?: Encryption | Promise<Encryption | undefined>;
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
     /** Changes the URL to which a file is uploaded, or from which the library downloads it, for example to that of a proxy. */

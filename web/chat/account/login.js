@@ -1,6 +1,7 @@
 // Logs in and out. A trusted browser remembers the address, and the library's store has the token.
 
 import { ChatError, createChat, indexedDbStore, memoryStore } from '../../client/index.js';
+import { forgetEncryption, startEncryption } from '../encryption/state.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
 import { openJoinedGroup, route } from '../state/route.js';
@@ -37,7 +38,7 @@ export function chooseTrust(isTrusted) {
 /** @param {Pick<Options, 'address' | 'password' | 'token'>} credentials @param {boolean} isTrusted */
 function connect(credentials, isTrusted) {
     const store = isTrusted ? indexedDbStore(DATABASE) : untrustedStore;
-    return createChat({ url: SOCKET_URL, device: DEVICE, store, ...credentials });
+    return createChat({ url: SOCKET_URL, device: DEVICE, store, encryption: startEncryption(isTrusted), ...credentials });
 }
 
 /** @param {Chat} chat @param {boolean} isTrusted */
@@ -127,6 +128,7 @@ export async function logOut() {
     forgetEmoji();
     localStorage.removeItem(ACCOUNT);
     await Promise.allSettled([client().logout(), logOutOfClassic(), unsubscribeFromPush(), navigator.clearAppBadge?.()]);
+    forgetEncryption();
     // This also removes what the logins of other accounts have left.
     await new Promise((resolve) => {
         const request = indexedDB.deleteDatabase(DATABASE);

@@ -1,5 +1,7 @@
 // The user's own profile, and the way out.
 
+import { encryptionItem } from '../encryption/signs.js';
+import { encryptedChats } from '../encryption/state.js';
 import { PushOffer } from '../notifications/push.js';
 import { unblock } from '../people/blocking.js';
 import { Person, ProfileCard } from '../people/person.js';
@@ -24,7 +26,8 @@ export const accountUrl = () => `../account?${new URLSearchParams({ host: domain
 
 export function confirmLogout() {
     const count = client().unsent.get().length;
-    confirmAction(texts.logOut, count > 0 ? fill(texts.logOutUnsent, { count }) : texts.logOutHint, logOut);
+    const losses = [count > 0 && fill(texts.logOutUnsent, { count }), encryptedChats().get().length > 0 && texts.logOutEncrypted];
+    confirmAction(texts.logOut, losses.filter(Boolean).join(' ') || texts.logOutHint, logOut);
 }
 
 /** @param {Profile} changes */
@@ -38,11 +41,13 @@ async function save(changes) {
 function OwnProfile() {
     const { address, people } = client();
     const blocked = useLive(people.blocked);
+    const devices = encryptionItem();
     return html`
         <${ProfileCard} address=${address} onName=${save} onPicture=${save} />
         <div class="section">
             <${PushOffer} />
             <${ActionRow} icon="KeyRound" label=${texts.account} href=${accountUrl()} target="_blank" />
+            ${devices && html`<${ActionRow} icon=${devices.icon} label=${devices.label} onClick=${devices.run} />`}
             <${ActionRow} icon="Languages" label=${texts.classic} href="classic" />
             <${ActionRow} icon="LogOut" label=${texts.logOut} isDanger onClick=${confirmLogout} />
         </div>
@@ -60,7 +65,8 @@ function OwnProfile() {
         <details class="licences">
             <summary>${texts.licences}</summary>
             <a href="vendor/LICENSES" target="_blank">Preact, Lucide, Emojibase</a>
-            <a href="client/vendor/LICENSES" target="_blank">xmpp.js</a>
+            <a href="client/vendor/LICENSES" target="_blank">xmpp.js, noble</a>
+            <a href="client/vendor/picomemo/LICENSES" target="_blank">picomemo, HACL*</a>
         </details>
     `;
 }

@@ -1,5 +1,8 @@
 // Where the user writes, replies, edits and attaches.
 
+import { askBeforeSending } from '../encryption/consent.js';
+import { ComposerNotes, LockButton } from '../encryption/signs.js';
+import { isEncrypted, useEncryption } from '../encryption/state.js';
 import { isEditable } from '../messages/actions.js';
 import { SEND_OPTIONS } from '../messages/forward.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
@@ -27,7 +30,7 @@ import { TextField } from './text-field.js';
 /** @typedef {{address: string, timeline: Timeline, onShowNewest(): void}} ComposerProps */
 
 /** The text and the files. Whatever the outbox refuses comes back. @param {ComposerProps} props */
-function useContent({ address, onShowNewest }) {
+function useContent({ address, timeline, onShowNewest }) {
     const conversation = client().conversation(address);
     const intents = intentOf(address);
     const intent = useLive(intents);
@@ -69,7 +72,14 @@ function useContent({ address, onShowNewest }) {
         if (trimmed === message.text || (await attempt(edit()))) intents.set(undefined);
     }
 
-    const submit = () => trayOf(address).get().preparations === 0 && (isEdit ? save(intent.message) : send());
+    async function submit() {
+        const { files, preparations } = trayOf(address).get();
+        if (preparations > 0 || !(trimmed || isEdit || files.length > 0)) return;
+        const answer = askBeforeSending(address, timeline.get().messages);
+        if (answer && !(await answer)) return;
+        await (isEdit ? save(intent.message) : send());
+    }
+
     return { intent, isEdit, text, setText, submit };
 }
 
@@ -99,11 +109,13 @@ export function Composer(props) {
     const onFiles = (/** @type {File[]} */ added) => attach(address, added);
     const isEmpty = !text.trim() && files.length === 0 && preparations === 0 && !isEdit;
     const keys = { Enter: !isTouchScreen() && submit, Escape: cancel, ArrowUp: isEmpty && !intent && editLast };
-    const placeholder = files.length > 0 ? texts.caption : texts.message;
+    useEncryption();
+    const placeholder = files.length > 0 ? texts.caption : texts[isEncrypted(address) ? 'encrypted' : 'message'];
     const editor = html`
         <div class="composer-row">
             <div class="composer-box">
                 <${TextField} onChange=${setText} ...${{ address, text, placeholder, field, keys }} />
+                <${LockButton} address=${address} />
                 ${!isEdit && html`<${FileButton} icon="Paperclip" label=${texts.attach} multiple onFiles=${onFiles} />`}
             </div>
             ${
@@ -114,11 +126,10 @@ export function Composer(props) {
         </div>
     `;
     const recorder = { address, onSend: () => latestSubmit.current(), onClose: () => setRecording(false) };
-    const othersEncrypt = messages.filter(({ isOwn, event }) => !isOwn && !event).at(-1)?.unsupported === 'encrypted';
 
     return html`
         <div class="composer">
-            ${othersEncrypt && html`<small class="composer-hint">${texts.notEncrypted}</small>`}
+            <${ComposerNotes} address=${address} messages=${messages} />
             ${intent && html`<${IntentBar} kind=${intent.kind} message=${subject} onCancel=${cancel} />`}
             <${FileTray} address=${address} />
             ${isRecording ? html`<${Recorder} ...${recorder} />` : editor}

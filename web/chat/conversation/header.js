@@ -1,5 +1,6 @@
 // The bar above a chat.
 
+import { encryptionItem } from '../encryption/signs.js';
 import { showGroupInfo } from '../groups/details.js';
 import { chatActions } from '../list/actions.js';
 import { showChatSearch } from '../list/search.js';
@@ -51,6 +52,7 @@ export function ChatHeader({ summary }) {
         const mayBlock = !isGroup && !client().people.blocked.get().includes(address);
         showMenu(event, texts.chatOptions, [
             { icon: 'Info', label: infoLabel, run: showInfo },
+            encryptionItem(address),
             ...chatActions(summary),
             mayBlock && { icon: 'Ban', label: texts.block, isDanger: true, run: () => confirmBlock(address) },
         ]);

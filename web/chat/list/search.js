@@ -1,5 +1,6 @@
 // Search results: chats and people by name, and messages by their words.
 
+import { SearchNote } from '../encryption/signs.js';
 import { previewOf } from '../messages/preview.js';
 import { PeopleList, SEARCH_DELAY_MS, usePeople } from '../people/finder.js';
 import { useLive, useLoaded } from '../state/live.js';
@@ -45,6 +46,7 @@ export function SearchResults({ query, onOpen }) {
         `}
         <${PeopleList} people=${people} onOpen=${onOpen} />
         <${MessageResults} query=${query} ...${result} hasOthers=${isLoading || chats.length + people.length > 0} />
+        <${SearchNote} />
     `;
 }
 
@@ -59,6 +61,7 @@ function ChatSearch({ address }) {
     return html`
         <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} autofocus />
         <div class="picker">
+            <${SearchNote} address=${address} />
             ${query.trim() && html`<${MessageResults} query=${query.trim()} ...${result} />`}
         </div>
     `;

@@ -1,6 +1,7 @@
 // The menu of a message.
 
 import { beginEdit, beginReply } from '../composer/intent.js';
+import { ReportChoice } from '../encryption/signs.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { authorOf, obstacleIn, rightsOf } from '../state/members.js';
 import { openChat } from '../state/route.js';
@@ -33,9 +34,9 @@ export function isAnswerable({ retracted, state, ids }, isGroup) {
 /** @param {Message} message */
 function showReport(message) {
     showDialog(texts.report, (close) => {
-        /** @param {{reason: 'spam' | 'abuse'}} values */
-        async function report({ reason }) {
-            await client().people.report(message, reason);
+        /** @param {{reason: 'spam' | 'abuse', includesText?: string}} values */
+        async function report({ reason, includesText }) {
+            await client().people.report(message, reason, { includesText: Boolean(includesText) });
             close();
             showToast(texts.reported);
         }
@@ -50,6 +51,7 @@ function showReport(message) {
                     <input type="radio" name="reason" value="spam" />
                     ${texts.spam}
                 </label>
+                <${ReportChoice} message=${message} />
             <//>
         `;
     });

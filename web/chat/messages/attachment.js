@@ -1,14 +1,17 @@
 // Photos, videos and files. A frame has its size from the start, so that nothing moves when it loads.
 
+import { isEncryptedUrl, useSource } from '../encryption/files.js';
 import { useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { isOwnSite } from '../state/settings.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
 import { classes, Icon } from '../ui/basics.js';
+import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useState } from '../vendor/preact.js';
 import { mediaOf, shapeOf } from './media.js';
 import { OutgoingPhoto, useOutgoingPhoto } from './outgoing-photos.js';
 import { fileLabel } from './preview.js';
+import { saveFile } from './saving.js';
 import { showViewer } from './viewer.js';
 import { VoicePlayer } from './voice.js';
 
@@ -35,6 +38,9 @@ export function Attachment({ file, message, timeline }) {
     const media = mediaOf(file);
     const shape = shapeOf(file);
     const onError = () => setBroken(true);
+    // An encrypted file loads whole, which for a video should be the user's choice.
+    const isWanted = requested === url || (isOwnSite(url ?? '') && !(isEncryptedUrl(url) && media?.kind === 'video'));
+    const src = useSource(media && isWanted && !isBroken ? url : undefined, onError);
     const look = classes('file', { frame: shape });
     const describe = (/** @type {unknown} */ detail) => html`
         <${Icon} name=${media?.icon ?? 'FileText'} />
@@ -53,16 +59,19 @@ export function Attachment({ file, message, timeline }) {
         return html`<div class=${look}>${describe(bar || name)}</div>`;
     }
     const source = isOwnSite(url) ? texts.download : fill(texts.loadFrom, { site: siteOf(url) });
+    const [tag, action] = isEncryptedUrl(url)
+        ? ['button', { onClick: () => attempt(saveFile(file)) }]
+        : ['a', { href: url, download: name, target: '_blank', rel: 'noopener noreferrer' }];
     const link = () => html`
-        <a class=${look} style=${shape} href=${url} download=${name} target="_blank" rel="noopener noreferrer">
-            ${describe(isBroken ? texts.cannotShow : source)}
-        </a>
+        <${tag} class=${look} style=${shape} ...${action}>${describe(isBroken ? texts.cannotShow : source)}<//>
     `;
     if (!media || isBroken) return link();
-    if (!isOwnSite(url) && requested !== url) {
+    if (!isWanted) {
         return html`<button class="file" onClick=${() => request(url)}>${describe(source)}</button>`;
     }
-    if (!shape) return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${url} onError=${onError} />`;
+    if (!src)
+        return html`<div class=${look} style=${shape}>${describe(texts.loading)}</div>`;
+    if (!shape) return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} onError=${onError} />`;
     if (media.kind === 'video') {
         // A browser that lacks the picture's codec, such as HEVC, plays the sound without an error.
         const check = (/** @type {{target: HTMLVideoElement}} */ { target }) => target.videoWidth === 0 && onError();
@@ -70,7 +79,7 @@ export function Attachment({ file, message, timeline }) {
             <video
                 class="frame"
                 style=${shape}
-                src=${url}
+                src=${src}
                 aria-label=${texts.video}
                 controls
                 playsinline
@@ -82,7 +91,7 @@ export function Attachment({ file, message, timeline }) {
     }
     return html`
         <button class="frame" style=${shape} onClick=${() => showViewer(timeline, { key: message.key, url })}>
-            <img loading="lazy" decoding="async" src=${url} alt=${texts.photo} onError=${onError} />
+            <img loading="lazy" decoding="async" src=${src} alt=${texts.photo} onError=${onError} />
         </button>
     `;
 }

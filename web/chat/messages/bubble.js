@@ -1,6 +1,8 @@
 // One message in the history.
 
 import { beginReply } from '../composer/intent.js';
+import { mayRetry } from '../encryption/consent.js';
+import { MessageLock, UntrustedWarning, whyUnreadable } from '../encryption/signs.js';
 import { openGroup } from '../groups/forms.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { useLive } from '../state/live.js';
@@ -77,6 +79,7 @@ export function Bubble(props) {
                     <${Content} message=${message} caption=${caption} timeline=${timeline} />
                     <${Stamp} message=${caption ?? message} members=${members} />
                 </div>
+                <${UntrustedWarning} parts=${[message, caption]} />
                 <${Reactions} message=${message} mayWrite=${mayWrite} />
                 ${caption && html`<${Reactions} message=${caption} mayWrite=${mayWrite} />`}
                 ${error && html`<${Failure} message=${message} />`}
@@ -109,7 +112,7 @@ function Content({ message, caption, timeline }) {
         invitesTo &&
         html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;
     if (retracted || unsupported || hasBlockedNickname(message) || !(file || text)) {
-        const hint = unsupported ? { call: texts.callHint, encrypted: texts.unreadable }[unsupported] : retracted?.reason;
+        const hint = unsupported ? { call: texts.callHint, encrypted: whyUnreadable(message) }[unsupported] : retracted?.reason;
         return html`
             <span class="notice">
                 <${Preview} message=${message} />
@@ -135,6 +138,7 @@ function Stamp({ message, members }) {
                 !retracted &&
                 html`<span>${texts.edited}</span>`
             }
+            <${MessageLock} message=${message} />
             <time>${clockTime(time)}</time>
             ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, members)} />`}
         </span>
@@ -146,6 +150,7 @@ function Failure({ message }) {
     const conversation = client().conversation(message.conversation);
     /** @type {Partial<Record<Message['state'], string>>} */
     const outcomes = { failed: texts.notSent, unconfirmed: texts.unconfirmed };
+    const retry = async () => (await mayRetry(message)) && conversation.retry(message);
     return html`
         <div class="failure" role="alert">
             <p>
@@ -153,7 +158,7 @@ function Failure({ message }) {
                 <br />
                 ${explain(message.error)}
             </p>
-            <button class="link" onClick=${() => attempt(conversation.retry(message))}>${texts.retry}</button>
+            <button class="link" onClick=${() => attempt(retry())}>${texts.retry}</button>
             <button class="link" onClick=${() => attempt(conversation.discard(message))}>${texts.discard}</button>
         </div>
     `;

@@ -1,5 +1,6 @@
 // Sends a message on to other chats.
 
+import { forwardOptions } from '../encryption/consent.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { PeoplePicker } from '../people/finder.js';
 import { client } from '../state/session.js';
@@ -35,7 +36,9 @@ function Forward({ message, close }) {
     async function send() {
         if (selected.length === 0) throw new ExplainedError(texts.chooseChat);
         for (const [index, { address }] of selected.entries()) {
-            await client().conversation(address).forward(message, SEND_OPTIONS);
+            const consent = await forwardOptions(message, address);
+            if (!consent) return;
+            await client().conversation(address).forward(message, { ...SEND_OPTIONS, ...consent });
             // After an error, the next attempt must not repeat these.
             select(selected.slice(index + 1));
         }

@@ -1,5 +1,6 @@
 // The message that a reply answers. It has two lines with or without the original, so that its height stays.
 
+import { Picture } from '../encryption/files.js';
 import { useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { client } from '../state/session.js';
@@ -20,6 +21,6 @@ export function Quotation({ message, replyTo, title }) {
             <bdi class="name">${title || (message ? authorOf(message).name : texts.earlierMessage)}</bdi>
             <span class="detail">${message ? html`<${Preview} message=${message} />` : quoted}</span>
         </span>
-        ${photo && html`<img loading="lazy" src=${photo.url} alt="" />`}
+        ${photo && html`<${Picture} loading="lazy" link=${photo.url} alt="" />`}
     `;
 }

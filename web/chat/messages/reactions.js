@@ -1,5 +1,6 @@
 // Reactions: the choice in a message's menu, and the counts below its bubble.
 
+import { reactionOptions } from '../encryption/consent.js';
 import { nameInGroup } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
 import { client, summaryOf } from '../state/session.js';
@@ -18,10 +19,11 @@ const QUICK_EMOJIS = ['👍', '❤️', '😂', '😮', '😢', '🙏'];
 const ownEmojis = ({ reactions }) => reactions.filter(({ isOwn }) => isOwn).map(({ emoji }) => emoji);
 
 /** @param {Message} message @param {string} emoji */
-function toggle(message, emoji) {
+async function toggle(message, emoji) {
     const own = ownEmojis(message);
     const emojis = own.includes(emoji) ? own.filter((other) => other !== emoji) : [...own, emoji];
-    attempt(client().conversation(message.conversation).setReactions(message, emojis));
+    const consent = emojis.length > 0 ? await reactionOptions(message) : {};
+    if (consent) await attempt(client().conversation(message.conversation).setReactions(message, emojis, consent));
 }
 
 /** @param {{message: Message, close(): void}} props */

@@ -1,5 +1,6 @@
 // Saves a file on the device, and copies a photo to the clipboard.
 
+import { decryptedFile, isEncryptedUrl } from '../encryption/files.js';
 import { texts } from '../texts/texts.js';
 import { decodePicture, encodePicture, newCanvas } from '../ui/pictures.js';
 import { attempt } from '../ui/toast.js';
@@ -11,6 +12,7 @@ const DOWNLOAD_MS = 60_000;
 
 /** @param {SharedFile} file */
 async function fetchFile({ url = '' }) {
+    if (isEncryptedUrl(url)) return decryptedFile(url);
     const response = await fetch(url, { credentials: 'omit' });
     if (!response.ok) throw new Error(`The download has failed with status ${response.status}.`);
     return response.blob();
@@ -20,7 +22,7 @@ async function fetchFile({ url = '' }) {
 export async function saveFile(file) {
     // A browser would open a photo from another origin, such as the bucket, instead of saving it.
     const isElsewhere = isOwnPhoto(file) && !file.url?.startsWith(`${location.origin}/`);
-    const copy = isElsewhere && (await fetchFile(file).catch(console.warn));
+    const copy = isEncryptedUrl(file.url) ? await fetchFile(file) : isElsewhere && (await fetchFile(file).catch(console.warn));
     const href = copy ? URL.createObjectURL(copy.slice(0, copy.size, 'application/octet-stream')) : file.url;
     const link = { href, download: file.name, target: '_blank', rel: 'noopener noreferrer' };
     Object.assign(document.createElement('a'), link).click();

@@ -1,5 +1,6 @@
 // Shows a chat's photos on the whole screen, one at a time.
 
+import { Picture } from '../encryption/files.js';
 import { useEvent, useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { texts } from '../texts/texts.js';
@@ -128,7 +129,7 @@ function Stage({ file, zoom, onZoom, onMove }) {
             onPointerMove=${drag}
             onPointerUp=${release}
         >
-            <img src=${file.url} alt=${file.name} draggable=${false} />
+            <${Picture} link=${file.url} alt=${file.name} draggable=${false} />
         </div>
     `;
 }

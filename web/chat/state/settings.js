@@ -1,11 +1,15 @@
 // What the server tells the page about itself.
 
-/** @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[]}} */
+/**
+ * `encryption` is this page's, and `omemo` that of the classic client.
+ * @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[], encryption?: boolean,
+ *     omemo?: unknown}}
+ */
 export const serverSettings = { domain: location.hostname, registration: false, sign_in: null, uploads: [] };
 
 export const SOCKET_URL = new URL('../ws', location.href).href.replace(/^http/, 'ws');
 
-export async function loadSettings() {
+async function loadSettings() {
     try {
         const response = await fetch('server.json');
         Object.assign(serverSettings, await response.json());
@@ -14,7 +18,10 @@ export async function loadSettings() {
     }
 }
 
+export const settingsLoaded = loadSettings();
+
 /** Whether a file can be loaded without telling another site about the user. @param {string} url */
 export function isOwnSite(url) {
-    return [location.origin, ...serverSettings.uploads].some((origin) => url.startsWith(`${origin}/`));
+    const stored = url.replace(/^aesgcm:/i, 'https:');
+    return [location.origin, ...serverSettings.uploads].some((origin) => stored.startsWith(`${origin}/`));
 }
