@@ -56,13 +56,14 @@ async def read(client, message):
     if text.startswith("aesgcm:"):
         url, fragment = text.replace("aesgcm:", "https:").split("#")
         async with aiohttp.ClientSession() as http, http.get(url) as response:
-            text = client["xep_0454"].decrypt(io.BytesIO(await response.read()), fragment).decode()
+            text = client["xep_0454"].decrypt(io.BytesIO(await response.read()), fragment).decode(errors="surrogateescape")
     report(text=text, sender=device.bare_jid)
 
 
 async def write(client, to, readers, text, is_photo=False):
     if is_photo:
-        text = await client["xep_0454"].upload_file(Path("photo.png"), input_file=io.BytesIO(text.encode()))
+        content = io.BytesIO(text.encode(errors="surrogateescape"))
+        text = await client["xep_0454"].upload_file(Path("photo.png"), input_file=content)
     people = {slixmpp.JID(reader) for reader in readers}
     await client["xep_0384"].refresh_device_lists(people | {slixmpp.JID(address)}, force_download=True)
     plain = client.make_message(to, text, mtype="groupchat" if to == room else "chat")

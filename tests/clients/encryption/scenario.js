@@ -1,0 +1,267 @@
+// Anna has only /chat, Bert has an app with slixmpp-omemo and later /chat too, and Carla has no keys.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { createInterface } from "node:readline";
+import { checkWindows, env, finish, step, watch } from "./browser.js";
+import { MESSAGES, items, login, visit } from "./chat.js";
+import { person, xml } from "./people.js";
+
+// This file runs as a copy in another directory.
+const { configure, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
+
+const [ANNA, BERT, CARLA] = [env.EIDER_JULIET, env.EIDER_ROMEO, `carla@${env.EIDER_HOST}`];
+const ROOM = `family@conference.${env.EIDER_HOST}`;
+const CONFIG = JSON.parse(env.EIDER_COMMAND).find((word) => word.endsWith(".toml"));
+const LOCK = "End-to-end encrypted";
+// Red, 2 by 2.
+const PICTURE = Buffer.from(
+  "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==", "base64");
+
+await configure([], "[logging]\nlevel = 'debug'");
+await succeed("user", "add", CARLA);
+for (const [address, name] of [[ANNA, "Anna"], [BERT, "Bert"], [CARLA, "Carla"]]) {
+  await succeed("user", "profile", address, "--name", name);
+}
+await succeed("group", "add", `Family@${env.EIDER_HOST}`, ANNA, BERT, CARLA, "--room", ROOM);
+
+function startApp() {
+  const script = `${process.cwd()}/../../library/support/omemo_app.py`;
+  const words = ["-W", "ignore", script, BERT, env.EIDER_PASSWORD, env.EIDER_PORT, env.EIDER_CA, ROOM, "Bert"];
+  const child = spawn(env.EIDER_PYTHON, words, { stdio: ["pipe", "pipe", "inherit"], env: { ...env, SSL_CERT_FILE: env.EIDER_CA } });
+  process.on("exit", () => child.kill());
+  const lines = [];
+  createInterface(child.stdout).on("line", (line) => lines.push(JSON.parse(line)));
+  const find = (what, matches) => until(`the app has ${what}`, () => lines.find(matches));
+  const write = (to, text, more) =>
+    child.stdin.write(`${JSON.stringify({ to, readers: to === ROOM ? [ANNA, BERT] : [to], text, ...more })}\n`);
+  // The app takes a file as text, with Python's escapes for the bytes beyond ASCII.
+  const picture = String.fromCharCode(...[...PICTURE].map((byte) => (byte < 128 ? byte : 0xdc00 + byte)));
+  return {
+    lines,
+    find,
+    write,
+    sendPhoto: (to) => write(to, `${picture}Secret photo`, { is_photo: true }),
+    reads: (text, from = ANNA) => find(text, (line) => line.sender === from && line.text?.includes(text)),
+    photos: () => lines.filter((line) => line.sender === ANNA && /^.{1,8}(PNG|JFIF)/s.test(line.text)).length,
+  };
+}
+
+const hasLoadedEncryption = ({ page }) =>
+  page.evaluate(() => performance.getEntries().some(({ name }) => name.includes("/chat/encryption-")));
+const showsPictures = ({ page }, selector, count) => page.waitForFunction(
+  (selector, count) => [...document.querySelectorAll(`${selector} img[src^="blob:"]`)].filter((one) => one.naturalWidth).length === count,
+  { polling: 50 }, selector, count,
+);
+const showsPhotos = (user, count) => showsPictures(user, `${MESSAGES} button.frame`, count);
+
+/** The fingerprints in a list of the chat's dialog. */
+async function fingerprints(user, list) {
+  await user.press("Chat options", "Encryption");
+  await user.sees(items(list));
+  const found = await user.texts(`${items(list)} code`);
+  await user.press("Close");
+  return found;
+}
+
+const app = startApp();
+const photo = `${env.HOME}/Secret name.png`;
+writeFileSync(photo, PICTURE);
+const anna = await visit();
+let bert;
+let fingerprint;
+
+await step("a trusted login loads the encryption, and shows the app's fingerprint", async () => {
+  await anna.control("Username");
+  assert(!(await hasLoadedEncryption(anna)));
+  await anna.logIn(ANNA);
+  assert(await hasLoadedEncryption(anna));
+  ({ fingerprint } = await app.find("its keys", (line) => line.fingerprint));
+  await anna.writeTo("Bert");
+  await anna.say("Public greeting");
+  await anna.reads("Public greeting", "Sent");
+  await anna.lacks("section", LOCK);
+  await anna.press("Chat options", "Encryption");
+  await anna.sees(items("Bert"), fingerprint, "Trusted");
+  await anna.sees(items("Your devices"), "This browser");
+  await anna.press("It matches");
+  await anna.sees(items("Bert"), fingerprint, "Verified");
+  await anna.inspect("encryption-devices");
+  await anna.press("Close");
+});
+await step("the app's message turns encryption on, for text, replies, edits and photos", async () => {
+  app.write(ANNA, "Secret question");
+  await anna.reads("Secret question", LOCK);
+  await anna.sees('textarea[placeholder="Encrypted message"]');
+  await anna.onMessage("Secret question", "Reply");
+  await anna.say("Secret answer");
+  await app.reads("> Secret question\nSecret answer");
+  await anna.onMessage("Secret answer", "Edit");
+  await anna.fill("Message", "Secret edit");
+  await anna.press("Save");
+  await app.reads("Secret edit");
+
+  app.sendPhoto(ANNA);
+  await showsPhotos(anna, 1);
+  await anna.chooseFile("Attach a photo or file", photo);
+  await anna.sees(`${items("Attachments")} img`);
+  await anna.say("Secret caption");
+  await app.reads("Secret caption");
+  assert.equal(app.photos(), 1);
+  await showsPhotos(anna, 2);
+  await anna.inspect("encryption-chat");
+});
+await step("an encrypted photo opens in the viewer, and is saved decrypted", async () => {
+  const downloadPath = `${env.HOME}/downloads`;
+  const devtools = await anna.page.browser().target().createCDPSession();
+  await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath, browserContextId: anna.page.browserContext().id });
+  await (await anna.sees(`${MESSAGES} button.frame`)).evaluate((frame) => frame.click());
+  await showsPictures(anna, "dialog", 1);
+  await anna.press("Download", "Close");
+  const saved = () => readdirSync(env.HOME, { recursive: true }).find((name) => /^downloads\/.*\.png$/.test(name));
+  assert(readFileSync(`${env.HOME}/${await until("the file is saved", saved)}`).includes(PICTURE));
+});
+await step("a reaction, and forwarding to an unencrypted chat, need her consent", async () => {
+  await anna.onMessage("Secret question", "👍");
+  await anna.sees("p", "Reactions cannot be encrypted");
+  await anna.inspect("encryption-reaction");
+  await anna.press("Send unencrypted");
+  await anna.reads("Secret question", "👍");
+
+  await anna.onMessage("Secret question", "Forward");
+  await (await anna.sees("label", "Family")).evaluate((row) => row.click());
+  await anna.press("Send");
+  await anna.sees("p", "the chat “Family” is not");
+  await anna.press("Cancel", "Close");
+  await anna.press("Search this chat");
+  await anna.sees("small", "does not find encrypted messages");
+  await anna.press("Close");
+});
+await step("a group names the member without keys before sending, and works both ways", async () => {
+  await anna.open("Family");
+  app.write(ROOM, "Secret plan");
+  await anna.reads("Secret plan", LOCK);
+  await anna.sees("[role=status]", "Carla cannot read encrypted messages");
+  await anna.say("Secret agreement");
+  await anna.sees("p", "Carla cannot read");
+  await anna.inspect("encryption-missing");
+  await anna.lacks(MESSAGES, "Secret agreement");
+  await anna.press("Send to the others");
+  await app.reads("Secret agreement");
+
+  app.sendPhoto(ROOM);
+  await showsPhotos(anna, 1);
+  await anna.chooseFile("Attach a photo or file", photo);
+  await anna.sees(`${items("Attachments")} img`);
+  await anna.press("Send");
+  await until("the app has her second photo", () => app.photos() === 2);
+});
+await step("she reads everything after a reload, and writes from a second tab", async () => {
+  await anna.page.reload();
+  await anna.reads("Secret plan");
+  await showsPhotos(anna, 2);
+  const second = await visit(watch(await anna.page.browserContext().newPage()));
+  await second.open("Bert");
+  await second.reads("Secret edit");
+  await second.say("Secret second tab");
+  await app.reads("Secret second tab");
+  await second.page.close();
+  await anna.open("Bert");
+  await anna.reads("Secret second tab");
+});
+await step("his new browser says what it cannot read, shares the chat with his app, and is announced to her", async () => {
+  bert = await login(BERT);
+  await bert.open("Anna");
+  await bert.reads("cannot read what was sent before you logged in");
+  await bert.control(LOCK);
+  await bert.say("Secret from his page");
+  await Promise.all([anna.reads("Secret from his page"), app.reads("Secret from his page", BERT)]);
+  app.write(ANNA, "Secret from his app");
+  await bert.reads("You", "Secret from his app");
+  await anna.say("Secret for both");
+  await Promise.all([bert.reads("Secret for both"), app.reads("Secret for both")]);
+  await anna.sees("[role=status]", "Bert has a new device");
+  await anna.inspect("encryption-notice");
+  assert.deepEqual((await fingerprints(anna, "Bert")).sort(), (await fingerprints(bert, "Your devices")).sort());
+});
+await step("a logout warns, and removes the browser's keys from the server", async () => {
+  await bert.press("Menu", "Log out");
+  await bert.sees("p", "never read your earlier encrypted messages again");
+  await bert.press("Cancel");
+  await bert.logOut();
+  assert.deepEqual(await fingerprints(anna, "Bert"), [fingerprint]);
+});
+await step("an untrusted browser has no keys, and asks before it writes in the clear", async () => {
+  await bert.press("This is a trusted device");
+  await bert.logIn(BERT);
+  await bert.open("Anna");
+  await bert.reads("log in with “This is a trusted device”");
+  await bert.say("Secret that he keeps");
+  await bert.press("Cancel");
+  await bert.say("Public choice");
+  await bert.press("Send unencrypted");
+  await anna.reads("Public choice");
+  await anna.lacks(MESSAGES, "Public choice", LOCK);
+  assert(!(await hasLoadedEncryption(bert)));
+  await bert.page.close();
+});
+await step("a device that she does not trust gets nothing, and its messages have a warning", async () => {
+  await anna.press(LOCK, "Stop trusting");
+  await anna.sees(items("Bert"), "Not trusted");
+  await anna.press("Close");
+  app.write(ANNA, "Secret doubt");
+  await anna.reads("Secret doubt", "Somebody else may have written this");
+  await anna.sees("[role=status]", "Bert cannot read encrypted messages");
+  await anna.say("Public decision");
+  await anna.press("Turn off encryption and send");
+  await anna.reads("Public decision", "Sent");
+  await anna.lacks(MESSAGES, "Public decision", LOCK);
+  await anna.press("Chat options", "Encryption", "Trust", "Turn on encryption");
+  await anna.sees(items("Bert"), "Trusted");
+  await anna.press("Close");
+});
+await step("a report has the text only if she agrees", async () => {
+  app.write(ANNA, "Disclosed insult");
+  await anna.onMessage("Secret from his app", "Report and block", "Report and block", "Unblock");
+  await anna.control("Message");
+  await anna.onMessage("Disclosed insult", "Report and block", "Include the decrypted message");
+  await anna.inspect("encryption-report");
+  await anna.press("Report and block", "Unblock");
+  const reports = (await succeed("report", "list", "--json")).trim().split("\n").map((line) => JSON.parse(line));
+  const shown = (await Promise.all(reports.map(({ id }) => succeed("report", "show", id)))).join();
+  assert.match(shown, /Disclosed insult/);
+  assert.doesNotMatch(shown, /Secret/);
+});
+await step("the server's files and log have none of the encrypted texts", async () => {
+  assert.deepEqual(app.lines.filter((line) => line.error), []);
+  // The database compresses stanzas, and an export does not.
+  await succeed("export", `${dirname(CONFIG)}/export`);
+  const files = readdirSync(dirname(CONFIG), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const paths = files.map(({ parentPath, name }) => `${parentPath}/${name}`);
+  const having = (pattern) => paths.filter((path) => pattern.test(path + readFileSync(path, "latin1")));
+  assert.match(having(/Public greeting/).join(), /export/);
+  assert.match(having(new RegExp(ANNA)).join(), /\/log\b/);
+  assert.deepEqual(having(/Secret( |%20)|aesgcm:|IHDR|JFIF/), []);
+});
+await step("when the host turns encryption off, her browser withdraws its keys and says what app users must do", async () => {
+  writeFileSync(CONFIG, readFileSync(CONFIG, "utf8").replace("[[hosts]]\n", "$&chat_encryption = false\n"));
+  await succeed("reload");
+  await anna.page.reload();
+  await anna.reads("Secret for both");
+  await anna.say("Public again");
+  await anna.reads("Public again", "Sent");
+  await anna.lacks(MESSAGES, "Public again", LOCK);
+  const { client } = await person("carla");
+  const list = xml("items", { node: "eu.siacs.conversations.axolotl.devicelist" });
+  const devices = () => client.iqCaller.get(xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, list), ANNA);
+  await until("her list of devices is empty", async () => !`${await devices()}`.includes("<device "));
+
+  const carla = await login(CARLA);
+  await carla.open("Family");
+  await carla.reads("has to turn off OMEMO");
+  await carla.inspect("encryption-off");
+  assert(!(await hasLoadedEncryption(carla)));
+});
+await checkWindows();
+await finish();
