@@ -51,6 +51,9 @@ async def read(client, message):
     has_payload = message.xml.find(".//{eu.siacs.conversations.axolotl}payload") is not None
     if not has_payload and message["from"].bare == address != message["to"].bare:
         return
+    # Its own answer to a key exchange with another device of this account.
+    if not has_payload and message["from"] == client.boundjid:
+        return
     decrypted, device = await client["xep_0384"].decrypt_message(message)
     text = decrypted["body"]
     if text.startswith("aesgcm:"):
