@@ -81,7 +81,7 @@ export function showMessageMenu(event, message, caption) {
     /** @type {MenuItem[]} */
     const items = [
         mayAnswer && { icon: 'Reply', label: texts.reply, run: () => beginReply(message) },
-        isForwardable(message) && { icon: 'Forward', label: texts.forward, run: () => showForward({ ...message, text }) },
+        isForwardable(message) && { icon: 'Forward', label: texts.forward, run: () => showForward(message, caption) },
         reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(conversation, reactions) },
         isOwn && Boolean(message.readBy) && { icon: 'CheckCheck', label: texts.readers, run: () => showReaders(message) },
         text !== '' && { icon: 'Copy', label: texts.copy, run: () => copyText(text) },

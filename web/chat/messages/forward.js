@@ -23,8 +23,9 @@ export function isForwardable(message) {
     return !retracted && !unsupported && !invitesTo && !hasBlockedNickname(message) && Boolean(file ? file.url : text);
 }
 
-/** @param {Message} message */
-export function showForward(message) {
+/** @param {Message} first @param {Message} [caption] It can be encrypted although its file is not. */
+export function showForward(first, caption = first) {
+    const message = { ...first, text: caption.text, encryption: first.encryption ?? caption.encryption };
     showDialog(texts.forward, (close) => html`<${Forward} message=${message} close=${close} />`, 'tall');
 }
 

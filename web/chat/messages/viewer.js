@@ -61,7 +61,8 @@ function Viewer({ timeline, first, close }) {
     if (index < 0) return null;
 
     const { message, file } = photos[index];
-    const caption = messages.find(({ captionOf }) => captionOf === message.key)?.text ?? message.text;
+    const written = messages.find(({ captionOf }) => captionOf === message.key) ?? message;
+    const caption = written.text;
     /** A disabled button would lose the focus. @param {boolean} isPossible @param {() => void} run */
     const when = (isPossible, run) => ({ 'aria-disabled': !isPossible, 'onClick': () => isPossible && run() });
     return html`
@@ -70,7 +71,7 @@ function Viewer({ timeline, first, close }) {
                 <bdi class="name">${authorOf(message).name}</bdi>
                 <span class="detail">${dayName(message.time)}, ${clockTime(message.time)}</span>
             </h2>
-            <${IconButton} icon="Forward" label=${texts.forward} onClick=${() => showForward({ ...message, text: caption })} />
+            <${IconButton} icon="Forward" label=${texts.forward} onClick=${() => showForward(message, written)} />
             ${mayCopyPhoto(file) && html`<${IconButton} icon="Copy" label=${texts.copyPhoto} onClick=${() => copyPhoto(file)} />`}
             <${IconButton} icon="Download" label=${texts.download} onClick=${() => attempt(saveFile(file))} />
             <${IconButton} icon="X" label=${texts.close} autofocus onClick=${close} />
