@@ -29,7 +29,8 @@ await succeed("group", "add", `Family@${env.EIDER_HOST}`, ANNA, BERT, CARLA, "--
 function startApp() {
   const script = `${process.cwd()}/../../library/support/omemo_app.py`;
   const words = ["-W", "ignore", script, BERT, env.EIDER_PASSWORD, env.EIDER_PORT, env.EIDER_CA, ROOM, "Bert"];
-  const child = spawn(env.EIDER_PYTHON, words, { stdio: ["pipe", "pipe", "inherit"], env: { ...env, SSL_CERT_FILE: env.EIDER_CA } });
+  const options = { stdio: ["pipe", "pipe", "inherit"], env: { ...env, SSL_CERT_FILE: env.EIDER_CA } };
+  const child = spawn(env.EIDER_PYTHON, words, options);
   process.on("exit", () => child.kill());
   const lines = [];
   createInterface(child.stdout).on("line", (line) => lines.push(JSON.parse(line)));
@@ -51,8 +52,8 @@ function startApp() {
 const hasLoadedEncryption = ({ page }) =>
   page.evaluate(() => performance.getEntries().some(({ name }) => name.includes("/chat/encryption-")));
 const showsPictures = ({ page }, selector, count) => page.waitForFunction(
-  (selector, count) => [...document.querySelectorAll(`${selector} img[src^="blob:"]`)].filter((one) => one.naturalWidth).length === count,
-  { polling: 50 }, selector, count,
+  (pictures, count) => [...document.querySelectorAll(pictures)].filter((one) => one.naturalWidth).length === count,
+  { polling: 50 }, `${selector} img[src^="blob:"]`, count,
 );
 const showsPhotos = (user, count) => showsPictures(user, `${MESSAGES} button.frame`, count);
 
@@ -113,9 +114,9 @@ await step("the app's message turns encryption on, for text, replies, edits and 
   await anna.inspect("encryption-chat");
 });
 await step("an encrypted photo opens in the viewer, and is saved decrypted", async () => {
-  const downloadPath = `${env.HOME}/downloads`;
+  const destination = { downloadPath: `${env.HOME}/downloads`, browserContextId: anna.page.browserContext().id };
   const devtools = await anna.page.browser().target().createCDPSession();
-  await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath, browserContextId: anna.page.browserContext().id });
+  await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", ...destination });
   await (await anna.sees(`${MESSAGES} button.frame`)).evaluate((frame) => frame.click());
   await showsPictures(anna, "dialog", 1);
   await anna.press("Download", "Close");
@@ -153,14 +154,25 @@ await step("a group names the member without keys before sending, and works both
   app.sendPhoto(ROOM);
   await showsPhotos(anna, 1);
   await anna.chooseFile("Attach a photo or file", photo);
-  await anna.sees(`${items("Attachments")} img`);
+  await anna.chooseFile("Attach a photo or file", photo);
+  await anna.sees(`${items("Attachments")}:nth-child(2) img`);
   await anna.press("Send");
-  await until("the app has her second photo", () => app.photos() === 2);
+  await until("the app has her album", () => app.photos() === 3);
+  await showsPictures(anna, ".album", 2);
+});
+await step("a photo is forwarded to another encrypted chat without a question", async () => {
+  await anna.open("Bert");
+  await anna.onMessage("Secret caption", "Forward");
+  await (await anna.sees("label", "Family")).evaluate((row) => row.click());
+  await anna.press("Send");
+  await until("the app has the copy", () => app.photos() === 4);
+  await anna.open("Family");
+  await anna.reads("Forwarded", "Secret caption", LOCK);
 });
 await step("she reads everything after a reload, and writes from a second tab", async () => {
   await anna.page.reload();
   await anna.reads("Secret plan");
-  await showsPhotos(anna, 2);
+  await showsPhotos(anna, 4);
   const second = await visit(watch(await anna.page.browserContext().newPage()));
   await second.open("Bert");
   await second.reads("Secret edit");
