@@ -218,6 +218,20 @@ await step("an untrusted browser has no keys, and asks before it writes in the c
   assert(!(await hasLoadedEncryption(bert)));
   await bert.page.close();
 });
+await step("a tab that cannot load the encryption asks before it writes, and still warns of a logout", async () => {
+  const page = await anna.page.browserContext().newPage();
+  const devtools = await page.createCDPSession();
+  await devtools.send("Network.enable");
+  await devtools.send("Network.setBlockedURLs", { urls: ["*/chat/encryption-*"] });
+  const tab = await visit(page);
+  await tab.open("Bert");
+  await tab.reads("Encryption could not start");
+  await tab.say("Secret that she keeps");
+  await tab.sees("p", "this browser cannot encrypt");
+  await tab.press("Cancel", "Menu", "Log out");
+  await tab.sees("p", "never read your earlier encrypted messages again");
+  await page.close();
+});
 await step("a device that she does not trust gets nothing, and its messages have a warning", async () => {
   await anna.press(LOCK, "Stop trusting");
   await anna.sees(items("Bert"), "Not trusted");

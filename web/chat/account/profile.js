@@ -1,7 +1,7 @@
 // The user's own profile, and the way out.
 
 import { encryptionItem } from '../encryption/signs.js';
-import { encryptedChats } from '../encryption/state.js';
+import { mayLoseMessages } from '../encryption/state.js';
 import { PushOffer } from '../notifications/push.js';
 import { unblock } from '../people/blocking.js';
 import { Person, ProfileCard } from '../people/person.js';
@@ -26,7 +26,7 @@ export const accountUrl = () => `../account?${new URLSearchParams({ host: domain
 
 export function confirmLogout() {
     const count = client().unsent.get().length;
-    const losses = [count > 0 && fill(texts.logOutUnsent, { count }), encryptedChats().get().length > 0 && texts.logOutEncrypted];
+    const losses = [count > 0 && fill(texts.logOutUnsent, { count }), mayLoseMessages() && texts.logOutEncrypted];
     confirmAction(texts.logOut, losses.filter(Boolean).join(' ') || texts.logOutHint, logOut);
 }
 

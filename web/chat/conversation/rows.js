@@ -55,6 +55,8 @@ function albumRows(tiles) {
 /** The caption to draw in a message's bubble. @param {Message} message @param {Message | undefined} next */
 function captionIn(message, next) {
     if (!next || (next.error && !message.error)) return undefined;
+    // The bubble's lock must apply to both.
+    if (!message.retracted && Boolean(next.encryption) !== Boolean(message.encryption)) return undefined;
     // A retraction erases the link to the file, but the user has deleted one bubble, and expects one notice.
     const wasCaption = message.retracted && next.retracted?.by === message.retracted.by && next.time - message.time < CAPTION_MS;
     return next.captionOf === message.key || (wasCaption && isSameRun(message, next)) ? next : undefined;

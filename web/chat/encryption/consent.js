@@ -61,7 +61,8 @@ export function othersEncrypt(address, messages) {
     const { latest } = summaryOf(address);
     const written = [...messages, ...(latest ? [latest] : [])].filter(({ event, retracted }) => !event && !retracted);
     const newest = new Map(written.map((message) => [message.isOwn || message.nickname, message]));
-    return [...newest.values()].some((message) => message.unsupported === 'encrypted');
+    // The stored list can have a preview that an earlier visit has decrypted.
+    return [...newest.values()].some((message) => message.unsupported === 'encrypted' || message.encryption);
 }
 
 /** @param {string} address @param {readonly Message[]} messages */

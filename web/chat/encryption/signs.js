@@ -21,7 +21,7 @@ export function whyUnreadable(message) {
 
 /** @param {{message: Message}} props */
 export function MessageLock({ message }) {
-    if (!message.encryption || message.unsupported || message.retracted) return null;
+    if (!message.encryption || message.encryption.problem || message.unsupported || message.retracted) return null;
     return html`<${Icon} name="Lock" label=${texts.endToEnd} />`;
 }
 

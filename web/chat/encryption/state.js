@@ -58,6 +58,13 @@ export const forgetEncryption = () => localStorage.removeItem(HAS_KEYS);
 /** The chats that are or were encrypted. */
 export const encryptedChats = () => encryption.get().omemo?.conversations ?? NONE;
 
+/** Whether a logout would lose messages. While its keys are not open, a browser cannot rule that out. */
+export function mayLoseMessages() {
+    const { omemo, obstacle } = encryption.get();
+    if (omemo || obstacle === 'untrusted') return encryptedChats().get().length > 0;
+    return localStorage.getItem(HAS_KEYS) !== null;
+}
+
 /** @param {string} address */
 export const encryptionOf = (address) => encryptedChats().get().find((chat) => chat.address === address);
 
