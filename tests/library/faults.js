@@ -52,7 +52,8 @@ async function logIn(address, browser) {
   if (!encrypted) return (await Device.create(balancer, address)).online();
   const tab = await Tab.open(balancer, address, browser);
   tab.browser.onWrite = (key, value) => {
-    if (key.endsWith("/outbox") && value) for (const { id, text } of JSON.parse(Buffer.from(value))) textsById.set(id, text);
+    if (!key.endsWith("/outbox") || !value) return;
+    for (const entry of JSON.parse(Buffer.from(value))) textsById.set(entry.id, (entry.hidden ?? entry).text);
   };
   return tab;
 }

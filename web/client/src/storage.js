@@ -58,7 +58,7 @@ export class Stored extends Value {
             let value = this.#empty;
             await this.#store.update(this.key, (bytes) => {
                 value = change(this.#decode(bytes));
-                const json = JSON.stringify(value);
+                const json = JSON.stringify(this.toStore(value));
                 return json === JSON.stringify(this.#empty) ? undefined : utf8(json);
             });
             this.set(value);
@@ -71,13 +71,44 @@ export class Stored extends Value {
 
     /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
     replace(value) {
-        const bytes = value === this.#empty ? undefined : utf8(JSON.stringify(value));
+        const bytes = value === this.#empty ? undefined : utf8(JSON.stringify(this.toStore(value)));
         return this.#inTurn(() => this.#store.update(this.key, () => bytes));
+    }
+
+    /** @param {T} value @returns {unknown} */
+    toStore(value) {
+        return value;
+    }
+
+    /** @param {any} stored @returns {T} */
+    fromStore(stored) {
+        return stored;
     }
 
     /** @param {Uint8Array | undefined} bytes @returns {T} */
     #decode(bytes) {
-        return bytes ? JSON.parse(fromUtf8(bytes)) : this.#empty;
+        return bytes ? this.fromStore(JSON.parse(fromUtf8(bytes))) : this.#empty;
+    }
+}
+
+/**
+ * A tab that still runs version 0.4 takes over waiting entries, and would send an encrypted one in the clear. It skips those that
+ * have failed, and does not show those without content.
+ * @extends {Stored<Entry[]>}
+ */
+class StoredOutbox extends Stored {
+    /** @override @param {Entry[]} entries */
+    toStore(entries) {
+        const failure = { state: 'failed', error: { code: 'cannot-encrypt', message: 'This version cannot encrypt.' } };
+        return entries.map((entry) => {
+            const { id, to, time, tab } = entry;
+            return entry.isEncrypted ? { id, to, time, tab, failure, hidden: entry } : entry;
+        });
+    }
+
+    /** @override @param {(Entry & {hidden?: Entry})[]} entries */
+    fromStore(entries) {
+        return entries.map((entry) => entry.hidden ?? entry);
     }
 }
 
@@ -95,7 +126,7 @@ export class AccountStorage {
         this.#store = store;
         this.#account = account;
         this.device = new Stored(store, `${account}/device`, /** @type {Device | null} */ (null));
-        this.outbox = new Stored(store, `${account}/outbox`, /** @type {Entry[]} */ ([]));
+        this.outbox = new StoredOutbox(store, `${account}/outbox`, []);
         this.drafts = new Stored(store, `${account}/drafts`, /** @type {Draft[]} */ ([]));
         this.invitations = new Stored(store, `${account}/invitations`, /** @type {Invitation[]} */ ([]));
         this.refusals = new Stored(store, `${account}/refusals`, /** @type {MessageRecord[]} */ ([]));
