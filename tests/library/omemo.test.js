@@ -307,6 +307,16 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.deepEqual(await anna.omemo.withoutKeys(other), []);
   });
 
+  test("an unencrypted fallback range can hide only a quotation", async (t) => {
+    const [anna] = await people(t, "anna");
+    const puppet = await puppetFor(anna);
+    const reply = async (text, start, end) => `${await puppet.encrypt(text)}<reply xmlns='urn:xmpp:reply:0' id='1'/>
+      <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='${start}' end='${end}'/></fallback>`;
+    const replies = [await reply("do not pay", 3, 7), await reply("never pay", 0, 6), await reply("> a\n> b\n\nyes", 0, 9)];
+    await puppet.send(anna.address, ...replies);
+    await equals(() => shown(anna, puppet), ["do not pay", "never pay", "yes"]);
+  });
+
   test("a device keeps its keys on the server until it logs out or is turned off", async (t) => {
     const address = await addUser("anna");
     await publish(server, address, "devicelist", listOf(1), "presence");

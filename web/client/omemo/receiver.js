@@ -1,7 +1,7 @@
 // Decrypts messages. The ratchet yields a message's key only once, so that key is stored, and serves each later reading.
 
 import { Signal } from '../src/live.js';
-import { readPayload } from '../src/messages/record.js';
+import { readPayload, splitReply } from '../src/messages/record.js';
 import * as ns from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
 import { fromBase64, toBase64 } from './bytes.js';
@@ -29,6 +29,7 @@ const SKIPS_BEFORE_CATCH_UP = 200;
 /** XEP-0384 §6. Without an answer, a sender's keys are never renewed, and apps stop encrypting for the silent device. */
 export const UNANSWERED_MAX = 53;
 const RECENT_ROWS = 20;
+const QUOTATION = /^(>[^\n]*\n+)+$/;
 
 /** The unencrypted elements that may describe an encrypted text. @param {Element} element */
 export function describesText(element) {
@@ -198,7 +199,11 @@ const isEncrypted = (record, stanza) => record.kind !== 'error' && Boolean(stanz
  * @returns {MessageRecord}
  */
 function withText(record, stanza, body, encryption) {
-    const payload = readPayload(xml('message', {}, xml('body', {}, body), stanza.getChildElements().filter(describesText)));
+    // A fallback's range is not encrypted either, and must not cut words out of the text.
+    const { text } = splitReply(stanza, body);
+    const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
+    const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is('fallback')));
+    const payload = readPayload(xml('message', {}, xml('body', {}, body), elements));
     if (payload.kind !== 'message') return record;
     return { ...record, ...payload, content: { ...payload.content, ...splitLink(payload.content.text), encryption } };
 }
