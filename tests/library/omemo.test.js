@@ -207,6 +207,18 @@ describe("encryption", { concurrency: 3 }, () => {
     await equals(() => [emptyMessages(bert).length, anna.texts(bert).length, notices(anna)], [1, 5, []]);
   });
 
+  test("the answer to a sender whose prekey was already used starts another session", async (t) => {
+    const [anna] = await people(t, "anna");
+    const startsSession = [];
+    for (const puppet of [await puppetFor(anna), await puppetFor(anna, 8)]) {
+      await puppet.say(anna.address, "question");
+      await anna.sees(puppet, "question");
+      for (const text of ["one", "two"]) await anna.say(puppet, text);
+      startsSession.push(anna.sent.findLast((frame) => frame.includes("<payload")).includes("prekey="));
+    }
+    assert.deepEqual(startsSession, [false, true]);
+  });
+
   test("a device that only reads answers a long run of messages", async (t) => {
     const [anna] = await people(t, "anna");
     const puppet = await puppetFor(anna);

@@ -12,6 +12,7 @@ import { randomBelow, toBase64 } from './bytes.js';
  * @property {string} identity The other device's identity key.
  * @property {string} state
  * @property {string} [baseKey] It recognises the key exchange with which the other device has started the session.
+ * @property {boolean} [hasSharedPreKey] An earlier session has used its prekey, so it is only for receiving (XEP-0384 0.3 §7).
  * @property {number} time Of its newest incoming message, or else of its start.
  * @property {number} [unanswered] The incoming messages since the last outgoing one. It is missing before the first.
  * @property {[string, string][]} skipped The oldest first.
@@ -48,7 +49,8 @@ export function withSession(others, session) {
 /** @param {{identity: string, sessions: RatchetSession[]}} device @param {number} now */
 export function sendingSession({ identity, sessions }, now) {
     const session = sessions.find((one) => one.identity === identity);
-    return session && (session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS) ? session : undefined;
+    if (!session || session.hasSharedPreKey) return undefined;
+    return session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS ? session : undefined;
 }
 
 /** Advances the session. @param {Picomemo} picomemo @param {RatchetSession} session @param {Uint8Array} key */
@@ -81,6 +83,7 @@ export function decryptKey(picomemo, { store, usedPreKeys }, sessions, message, 
 
         const session = {
             ...before,
+            ...(preKey && !before.state && { hasSharedPreKey: true }),
             ...skipped.remaining(message),
             state: result.session,
             time: Math.max(before.time, time),
