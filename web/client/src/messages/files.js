@@ -36,21 +36,22 @@ export function infoOf(file) {
     return { name: file.name, ...(file.type && { type: file.type }), ...Object.fromEntries(numbers) };
 }
 
-/** @param {string} url @param {FileInfo | undefined} file @param {string} body It ends with the URL. */
-export function writeFile(url, file, body) {
+/**
+ * The details are written by XEP-0385. With XEP-0447, Dino 0.5 would ignore the link, and show only the URL as text.
+ * @param {string} url @param {FileInfo | undefined} file
+ */
+export function writeFile(url, file) {
     const link = xml('x', { xmlns: ns.OOB }, xml('url', {}, url));
     if (!file) return link;
 
-    const fields = Object.entries(infoOf(file)).map(([name, value]) =>
-        xml(name === 'type' ? 'media-type' : name, {}, `${value}`),
-    );
-    const sources = xml('sources', {}, xml('url-data', { xmlns: ns.URL_DATA, target: url }));
-    const end = [...body].length;
-    return [
-        link,
-        xml('file-sharing', { xmlns: ns.FILE_SHARING }, xml('file', { xmlns: ns.FILE_METADATA }, fields), sources),
-        xml('fallback', { xmlns: ns.FALLBACK, for: ns.FILE_SHARING }, xml('body', { start: end - [...url].length, end })),
-    ];
+    const fields = Object.entries(infoOf(file)).map(([name, value]) => {
+        const namespace = name === 'width' || name === 'height' ? { xmlns: ns.FILE_METADATA } : {};
+        return xml(name === 'type' ? 'media-type' : name, namespace, `${value}`);
+    });
+    const data = { xmlns: ns.REFERENCE, type: 'data' };
+    const sources = xml('sources', {}, xml('reference', { ...data, uri: url }));
+    const share = xml('media-sharing', { xmlns: ns.MEDIA_SHARING }, xml('file', { xmlns: ns.JINGLE_FILE }, fields), sources);
+    return [link, xml('reference', data, share)];
 }
 
 /** @param {Element} stanza @returns {Files} */

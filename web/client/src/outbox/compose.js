@@ -42,7 +42,7 @@ function payload(entry, isGroup) {
     const body = quotation + [text, url].filter(Boolean).join('\n');
     return [
         body && xml('body', {}, body),
-        url && writeFile(url, entry.file, body),
+        url && writeFile(url, entry.file),
         reply && xml('reply', { xmlns: ns.REPLY, id: reply.id, to: reply.to }),
         quotation &&
             xml('fallback', { xmlns: ns.FALLBACK, for: ns.REPLY }, xml('body', { start: 0, end: [...quotation].length })),
