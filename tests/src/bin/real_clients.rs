@@ -36,7 +36,7 @@ const ROUTES: [(ClientRoute, &str, &str); 3] = [
 ];
 
 /// The clients in running order, each with its timeout in seconds and its routes.
-const CLIENTS: [(&str, u64, &[ClientRoute]); 26] = [
+const CLIENTS: [(&str, u64, &[ClientRoute]); 29] = [
     ("slixmpp", 180, &[Members, Directly]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
@@ -65,10 +65,35 @@ const CLIENTS: [(&str, u64, &[ClientRoute]); 26] = [
     ("family", 300, &[Directly]),
     ("school", 1_800, &[Directly]),
     ("company", 1_800, &[Directly]),
+    ("webkit", 600, &[Directly]),
+    ("apps", 600, &[Directly]),
+    ("encryption", 600, &[Directly]),
 ];
 
-/// These follow a host's administrator through a whole task, each on a server of its own.
-const STORIES: [&str; 3] = ["family", "school", "company"];
+/// These follow people through a whole task, each on a server of its own.
+const STORIES: [&str; 6] = [
+    "family",
+    "school",
+    "company",
+    "webkit",
+    "apps",
+    "encryption",
+];
+
+/// These get the server's command line, in `EIDER_COMMAND`.
+const RUN_COMMANDS: [&str; 11] = [
+    "console",
+    "messenger",
+    "push",
+    "chat",
+    "converse",
+    "quickstart",
+    "family",
+    "school",
+    "webkit",
+    "apps",
+    "encryption",
+];
 
 /// These get a server of their own, which differs from the defaults only by this configuration.
 const OWN_CONFIGS: [(&str, &str); 2] = [
@@ -121,10 +146,7 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
     let began = Instant::now();
     println!("\n== {name}");
     let mut command = Command::new("timeout");
-    if matches!(
-        name,
-        "console" | "messenger" | "push" | "chat" | "converse" | "quickstart" | "family" | "school"
-    ) {
+    if RUN_COMMANDS.contains(&name) {
         let eider = server.command_line()?;
         let words = std::iter::once(eider.get_program()).chain(eider.get_args());
         let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
