@@ -155,7 +155,8 @@ pub use transfers::{
     Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas, Transfers,
 };
 pub use uploads::{
-    HOST_UPLOADS, OldestUploads, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose, Uploads,
+    HOST_UPLOADS, OldestUploads, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
+    UploadPurpose, Uploads,
 };
 pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};
