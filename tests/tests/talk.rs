@@ -1,18 +1,24 @@
-//! The short form of `load talk`: all messages, receipts and read markers arrive, with few operations. No time is checked.
+//! The short forms of `load talk` and `load town`: all messages, receipts and read markers arrive, with few operations.
+//! No time is checked.
 
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use eider_tests::load::server::TOWN_GROUP_SIZE;
 use serde_json::Value;
 
 const BRIEFLY: &str = "--people=10 --talk-rate=20 --warmup=0 --seconds=3";
 /// The name of Eider in the report. Sessions are *young* in their first five minutes.
 const EIDER: &str = "eider, young";
 
-/// Runs the scenario, and returns its rows.
 fn talk(arguments: &[&str]) -> Result<Vec<Value>> {
+    load(&[&["talk --young-only --without-capacity"][..], arguments].concat())
+}
+
+/// Runs a scenario, and returns its rows.
+fn load(arguments: &[&str]) -> Result<Vec<Value>> {
     let output = Command::new(env!("CARGO_BIN_EXE_load"))
-        .args(["talk", "--json", "--young-only", "--without-capacity"])
+        .arg("--json")
         .arg("--eider")
         .arg(eider_tests::harness::eider()?)
         .args(arguments.iter().flat_map(|some| some.split(' ')))
@@ -75,6 +81,43 @@ fn a_written_message_costs_a_cluster_a_limited_number_of_operations() -> Result<
         ensure!(
             count > 0.0 && count <= limit,
             "{count:.1} {counter} per message"
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn a_town_loses_nothing_while_members_are_added_stopped_and_killed() -> Result<()> {
+    let rows = load(&[
+        "town --town-people=64 --town-rate=10 --town-churn=2 --town-seconds=3 --warmup=1",
+        "--town-steps=add,stop,kill",
+    ])?;
+
+    for ending in [
+        "msg/s, missing or doubled",
+        "msg/s, others disconnected",
+        "add, missing or doubled",
+        "add, others disconnected",
+        "stop, missing or doubled",
+        "outside their groups",
+        "members that exited",
+    ] {
+        let count = value(&rows, "eider", ending)?;
+        ensure!(count == 0.0, "{ending}: {count}");
+    }
+
+    // A stanza that is between two members at a crash may be refused, and a whole group can then miss it.
+    let missing = value(&rows, "eider", "kill, missing or doubled")?;
+    let refused = value(&rows, "eider", "kill, refused")?;
+    ensure!(
+        missing <= f64::from(TOWN_GROUP_SIZE) * refused,
+        "{missing} missing or doubled after {refused} refusals"
+    );
+
+    for ending in ["10 msg/s", "commits", "kill, all back"] {
+        ensure!(
+            value(&rows, "eider", ending)? > 0.0,
+            "{ending} was not measured"
         );
     }
     Ok(())

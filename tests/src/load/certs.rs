@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, ServerConfig, SignatureScheme};
 
 /// The certificate and key of a run. They use ECDSA P-256, like those that Eider generates.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Certificate {
     /// Certificate, PEM.
     pub certificate: PathBuf,

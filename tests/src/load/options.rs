@@ -10,6 +10,7 @@ use super::scenario::cluster::ClusterOptions;
 use super::scenario::crowd::CrowdOptions;
 use super::scenario::day::DayOptions;
 use super::scenario::talk::TalkOptions;
+use super::scenario::town::TownOptions;
 use super::server::{Engine, Kind};
 
 /// Measures Eider, and beside it Debian's prosody and ejabberd, on this machine.
@@ -50,6 +51,12 @@ pub enum Part {
         /// Messages per second; 0: as fast as it goes.
         rate: u32,
     },
+    /// The phones of a part of the town.
+    #[command(hide = true)]
+    District {
+        /// Its people and the servers' addresses, as JSON.
+        setup: String,
+    },
 }
 
 /// What is measured.
@@ -85,6 +92,8 @@ pub enum Scenario {
     Cluster,
     /// Conversations as phones have them: CPU per written message and capacity, just after a start and later.
     Talk,
+    /// Many people with contacts, groups and history, who write rarely, while members are added, stopped and killed.
+    Town,
     /// The actions of an ordinary day, on a new database and on one with five years of uneven history.
     Day,
     /// An app's conversation list in one request, beside the 701 requests that it replaces.
@@ -259,6 +268,9 @@ pub struct RunOptions {
     /// The options of the scenario `talk`.
     #[command(flatten)]
     pub talk: TalkOptions,
+    /// The options of the scenario `town`.
+    #[command(flatten)]
+    pub town: TownOptions,
     /// The options of the scenario `crowd`.
     #[command(flatten)]
     pub crowd: CrowdOptions,

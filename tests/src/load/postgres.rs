@@ -43,8 +43,14 @@ pub struct Postgres {
 impl Postgres {
     /// Creates and starts a server with its files below `directory`.
     pub async fn start(directory: &Path) -> Result<Self> {
+        Self::start_with(directory, &[]).await
+    }
+
+    /// Like [`Self::start`], with additional settings.
+    pub async fn start_with(directory: &Path, settings: &[&str]) -> Result<Self> {
+        let settings = [&SETTINGS[..], settings].concat();
         block_in_place(|| {
-            let server = postgres::Postgres::start_in(directory, &SETTINGS)?;
+            let server = postgres::Postgres::start_in(directory, &settings)?;
             // Otherwise the kernel writes the new files back during a measurement.
             rustix::fs::syncfs(File::open(directory)?)?;
             let other_port = None;

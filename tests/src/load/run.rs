@@ -14,6 +14,7 @@ use super::options::{Options, Part, RunOptions, Scenario};
 use super::postgres::Postgres;
 use super::report::Report;
 use super::scenario::day::Setup;
+use super::scenario::town::district;
 use super::scenario::{self, Run};
 use super::server::{Engine, HOST, Kind, Site, eider_binary, ejabberd_version, prosody_version};
 use crate::harness::postgres::new_directory;
@@ -50,6 +51,7 @@ pub async fn run(options: Options) -> Result<()> {
             seconds,
             rate,
         }) => insert::insert(&url, batch, seconds, rate).await,
+        Some(Part::District { setup }) => district::serve(&setup).await,
         None => run_and_report(&options.run).await,
     }
 }

@@ -31,6 +31,7 @@ pub mod space;
 pub mod storm;
 pub mod talk;
 pub mod tenants;
+pub mod town;
 
 use anyhow::Result;
 
@@ -63,6 +64,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Federation => federation::measure(run).await,
         Scenario::Cluster => cluster::measure(run).await,
         Scenario::Talk => talk::measure(run).await,
+        Scenario::Town => Box::pin(town::measure(run)).await,
         Scenario::Crowd => Box::pin(crowd::measure(run)).await,
         Scenario::Churn => Box::pin(churn::measure(run)).await,
         Scenario::Storm => storm::measure(run, false).await,

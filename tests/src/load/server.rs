@@ -44,6 +44,12 @@ pub const HOST: &str = "localhost";
 pub const ROOMS: &str = "conference.localhost";
 /// The domain of the pubsub service.
 pub const PUBSUB: &str = "pubsub.localhost";
+/// The size of the groups of [`Rosters::Town`].
+pub const TOWN_GROUP_SIZE: u32 = 8;
+
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a rival may take until it has also loaded its accounts.
+const ACCOUNTS_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A server implementation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
@@ -114,6 +120,9 @@ pub enum Rosters {
     Groups(u32),
     /// Each account with the two before it, the two after it and the opposite one, in a ring with an even number of accounts.
     Five,
+    /// Each account with the five before it and the five after it, in rings of this many accounts. Consecutive accounts also
+    /// share a members-only room. On Eider, the scenario creates the rooms.
+    Town(u32),
     /// Account 0 with all others.
     Star,
     /// All accounts in one shared group. On Eider, the scenario creates it.
@@ -134,6 +143,13 @@ impl Rosters {
             Self::Five => [1, 2, accounts / 2, accounts - 2, accounts - 1]
                 .map(|distance| (account + distance) % accounts)
                 .to_vec(),
+            Self::Town(ring) => {
+                let first = account / ring * ring;
+                let distances = (1..=5).chain(ring - 5..ring);
+                distances
+                    .map(|distance| first + (account + distance) % ring)
+                    .collect()
+            }
             Self::Star if account == 0 => (1..accounts).collect(),
             Self::Star => vec![0],
         }
@@ -205,6 +221,21 @@ impl Site {
     /// The run's PostgreSQL.
     pub fn postgres(&self) -> Result<&Postgres> {
         self.postgres.as_ref().context("this row needs PostgreSQL")
+    }
+
+    /// The same site with another PostgreSQL.
+    pub fn with_postgres(&self, postgres: Postgres) -> Self {
+        Self {
+            directory: self.directory.clone(),
+            certificate: self.certificate.clone(),
+            postgres: Some(postgres),
+            eider: self.eider.clone(),
+            other: self.other.clone(),
+            ejabberd_tree: self.ejabberd_tree.clone(),
+            prosody_tree: self.prosody_tree.clone(),
+            tls: self.tls.clone(),
+            keys: self.keys.clone(),
+        }
     }
 }
 
@@ -375,7 +406,10 @@ impl Server {
         while !(answers_stream_header(&self.clients.endpoint).await
             && process::listens(guard.pid(), self.ports.starttls))
         {
-            if let Err(error) = guard.check().and_then(|()| check_startup_timeout(begun)) {
+            if let Err(error) = guard
+                .check()
+                .and_then(|()| check_timeout(begun, START_TIMEOUT))
+            {
                 return Err(error.context(log_tail(&self.directory.join("output.log"))));
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -387,7 +421,9 @@ impl Server {
             .as_ref()
             .is_some_and(|m| !m.exists())
         {
-            guard.check().and_then(|()| check_startup_timeout(begun))?;
+            guard
+                .check()
+                .and_then(|()| check_timeout(begun, ACCOUNTS_TIMEOUT))?;
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         self.guard = Some(guard);
@@ -486,11 +522,8 @@ impl Drop for Server {
     }
 }
 
-fn check_startup_timeout(begun: Instant) -> Result<()> {
-    anyhow::ensure!(
-        begun.elapsed() < Duration::from_secs(60),
-        "no answer within 60 s"
-    );
+fn check_timeout(begun: Instant, timeout: Duration) -> Result<()> {
+    anyhow::ensure!(begun.elapsed() < timeout, "not ready within {timeout:?}");
     Ok(())
 }
 

@@ -9,7 +9,7 @@
 mod actions;
 pub mod badge;
 pub mod first_screen;
-mod history;
+pub(super) mod history;
 mod service;
 
 use std::time::{Duration, Instant};

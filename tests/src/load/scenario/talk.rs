@@ -8,11 +8,11 @@ mod counters;
 mod crowd;
 mod cursor;
 mod disturbance;
-mod person;
-mod phone;
-mod schedule;
+pub(super) mod person;
+pub(super) mod phone;
+pub(super) mod schedule;
 mod stanzas;
-mod tally;
+pub(super) mod tally;
 mod target;
 
 use std::time::{Duration, Instant};

@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::nodes::Node;
-use super::{Archive, HOST, Kind, Plan, Ports, Prepared, ROOMS, Rosters, Site};
+use super::{Archive, HOST, Kind, Plan, Ports, Prepared, ROOMS, Rosters, Site, TOWN_GROUP_SIZE};
 use crate::load::client::localpart;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::transport::{BOSH_PATH, WEBSOCKET_PATH};
@@ -140,7 +140,27 @@ fn records(plan: &Plan, installation: &Installation) -> Result<String> {
             )?;
         }
     }
+    if matches!(plan.rosters, Rosters::Town(_)) {
+        for group in 0..plan.accounts / TOWN_GROUP_SIZE {
+            writeln!(text, "{}", room_record(group))?;
+        }
+    }
     Ok(text)
+}
+
+/// A members-only room that shows real addresses. ejabberd starts it at the first join.
+fn room_record(group: u32) -> String {
+    let affiliation = |nick: u32| {
+        let user = localpart(group * TOWN_GROUP_SIZE + nick);
+        let affiliation = if nick == 0 { "owner" } else { "member" };
+        format!("{{{{<<\"{user}\">>,<<\"{HOST}\">>,<<>>}},{{{affiliation},<<>>}}}}")
+    };
+    let affiliations: Vec<String> = (0..TOWN_GROUP_SIZE).map(affiliation).collect();
+    format!(
+        "{{muc_room,{{<<\"r{group}\">>,<<\"{ROOMS}\">>}},[{{persistent,true}},{{members_only,true}},{{anonymous,false}},\
+         {{public,false}},{{mam,true}},{{affiliations,[{}]}}]}}.",
+        affiliations.join(",")
+    )
 }
 
 pub(super) async fn prepare(

@@ -32,20 +32,6 @@ fn configuration(plan: &Plan, options: &str) -> String {
     format!("{host}[login]\nlogins_per_account_per_minute = 0\n[cluster]\n{options}\n")
 }
 
-/// Prepares three members of this binary, and starts their PostgreSQL.
-fn plan_of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Cluster> {
-    let cluster = block_in_place(|| {
-        let database = Arc::new(Postgres::start(&SETTINGS)?);
-        // Flush all new files now, or the kernel would write them during a measurement.
-        rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
-        Cluster::plan(database, MEMBERS, &configuration(plan, ""))
-    })?;
-    for member in &cluster.members {
-        member.use_binary(binary);
-    }
-    Ok(cluster)
-}
-
 /// Creates the accounts of `plan` before the members start.
 pub(super) async fn fill(dsn: &str, plan: &Plan) -> Result<()> {
     let mut config = PostgresConfig::new(dsn);
@@ -65,6 +51,27 @@ pub struct Members {
 }
 
 impl Members {
+    /// Prepares `count` members of this binary, and starts their PostgreSQL with these additional settings.
+    pub fn prepare(
+        site: &Site,
+        plan: &Plan,
+        binary: &Path,
+        count: u8,
+        settings: &[&str],
+    ) -> Result<Cluster> {
+        let settings = [&SETTINGS[..], settings].concat();
+        let cluster = block_in_place(|| {
+            let database = Arc::new(Postgres::start(&settings)?);
+            // Flush all new files now, or the kernel would write them during a measurement.
+            rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
+            Cluster::plan(database, count, &configuration(plan, ""))
+        })?;
+        for member in &cluster.members {
+            member.use_binary(binary);
+        }
+        Ok(cluster)
+    }
+
     /// Starts a cluster in which one member serves all accounts of `plan`. The others only forward connections.
     pub async fn start(site: &Site, plan: &Plan) -> Result<Self> {
         Self::start_with(site, plan, MEMBERS, "spread = false\nmirrors = false").await
@@ -86,7 +93,8 @@ impl Members {
     /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as for the servers
     /// that Eider is compared with. The binary creates its own schema, so there are no accounts yet.
     pub fn of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Self> {
-        Self::run_spread(site, plan_of_binary(site, plan, binary)?)
+        let cluster = Self::prepare(site, plan, binary, MEMBERS, &[])?;
+        Self::run_spread(site, cluster, MEMBERS)
     }
 
     /// Like [`Self::of_binary`], with the accounts of `plan`, and optionally a webhook and a push app server. The binary must be
@@ -97,14 +105,14 @@ impl Members {
         binary: &Path,
         receivers: Option<&Receivers>,
     ) -> Result<Self> {
-        let cluster = plan_of_binary(site, plan, binary)?;
+        let cluster = Self::prepare(site, plan, binary, MEMBERS, &[])?;
         if let Some(receivers) = receivers {
             for member in &cluster.members {
                 member.change_config(&receivers.sections(member.address))?;
             }
         }
         fill(&cluster.dsn, plan).await?;
-        Self::run_spread(site, cluster)
+        Self::run_spread(site, cluster, MEMBERS)
     }
 
     /// Starts three members with the default options and these stored hosts. Each has `options` and the accounts of `plan`.
@@ -131,7 +139,7 @@ impl Members {
             eider::fill(storage.clone(), &Plan { host, ..*plan }).await?;
         }
         storage.close().await;
-        Self::run_spread(site, cluster)
+        Self::run_spread(site, cluster, MEMBERS)
     }
 
     /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
@@ -184,9 +192,9 @@ impl Members {
         Self::run(site, cluster, running)
     }
 
-    /// Starts three members, and waits until the slots are spread evenly over them.
-    fn run_spread(site: &Site, cluster: Cluster) -> Result<Self> {
-        let members = Self::run(site, cluster, MEMBERS)?;
+    /// Starts the first `running` members, and waits until the slots are spread evenly over them.
+    pub fn run_spread(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {
+        let members = Self::run(site, cluster, running)?;
         block_in_place(|| members.cluster.await_balanced())?;
         Ok(members)
     }

@@ -27,7 +27,7 @@ use crate::load::server::{Archive, Engine, HOST, Plan, ROOMS, Rosters, add_accou
 /// The size of a group of contacts. The last account of each active group has been removed.
 pub const GROUP_SIZE: u32 = 10;
 pub const APP_ROOMS: u32 = 100;
-const MONTH_US: i64 = 2_629_800_000_000;
+pub const MONTH_US: i64 = 2_629_800_000_000;
 const COMMIT_MESSAGES: usize = 500;
 
 /// The size and age of a database. The same values give the same messages.
@@ -42,14 +42,14 @@ pub struct History {
     pub app_chats: u32,
 }
 
-struct Message {
-    at: Timestamp,
-    xml: String,
-    text: Option<String>,
+pub struct Message {
+    pub at: Timestamp,
+    pub xml: String,
+    pub text: Option<String>,
     /// The bare JID of each owner, that of its peer, and the row's flags.
-    rows: Vec<(String, String, RowFlags)>,
+    pub rows: Vec<(String, String, RowFlags)>,
     /// The sender's nickname, if it was sent to a room.
-    nick: Option<String>,
+    pub nick: Option<String>,
 }
 
 pub fn jid(account: u32) -> String {
@@ -250,58 +250,14 @@ impl History {
         Ok(owners)
     }
 
-    /// Fills Eider's database month by month, with the calls that the server would have made.
-    ///
-    /// The archive is partitioned by month. `prepare_ahead` creates a month's partition and closes the earlier ones, so no commit
-    /// may span two months. `is_compact` selects the current, compressed format of rows.
+    /// Fills Eider's database.
     ///
     /// At the end, the active accounts acknowledge everything, and the last account of each active group is removed. `sweep` then
     /// deletes the data of the removed accounts in batches, as maintenance would.
     pub async fn fill(self, storage: &Arc<dyn Storage>, now: Timestamp) -> Result<()> {
         let owners = self.create_owners(storage, now).await?;
-        let empty = || Commit {
-            is_compact: true,
-            ..Commit::default()
-        };
-        let (mut commit, mut month) = (empty(), None::<String>);
-        for message in self.generate(now) {
-            // The first seven characters of the date are `YYYY-MM`.
-            let message_month = Some(eider_xmpp::datetime::format(message.at.0)[..7].to_owned());
-            if !commit.is_empty()
-                && (message_month != month || commit.messages.len() == COMMIT_MESSAGES)
-            {
-                storage
-                    .archive_commit(std::mem::replace(&mut commit, empty()))
-                    .await?;
-            }
-            if message_month != month {
-                storage.prepare_ahead(message.at).await?;
-                month = message_month;
-            }
-            for (owner, peer, flags) in message.rows {
-                commit.rows.push(OwnerRow {
-                    owner: owners[&owner],
-                    at: message.at,
-                    message: commit.messages.len(),
-                    own_bytes: None,
-                    peer,
-                    peer_resource: (!flags.outgoing).then(|| "load".to_owned()),
-                    flags,
-                    kind: if message.nick.is_some() {
-                        MessageKind::Groupchat
-                    } else {
-                        MessageKind::Chat
-                    },
-                    acked_up_to: Position(0),
-                });
-            }
-            commit.messages.push(NewMessage {
-                bytes: message.xml.into(),
-                text: message.text,
-            });
-        }
-        storage.archive_commit(std::mem::take(&mut commit)).await?;
-        storage.prepare_ahead(now).await?;
+        store(storage, &owners, self.generate(now), now).await?;
+        let mut commit = empty_commit();
         for account in 0..self.active_groups * GROUP_SIZE {
             let owner = owners[&jid(account)];
             let acked_up_to = storage.archive_last_position(owner).await?;
@@ -327,28 +283,101 @@ impl History {
         database: &mut PgConnection,
         now: Timestamp,
     ) -> Result<()> {
-        let sql =
-            "COPY archive (username, timestamp, peer, bare_peer, xml, txt, kind, nick) FROM STDIN";
-        let mut copy = database.copy_in_raw(sql).await?;
-        let (removed, suffix) = (Vec::from_iter(self.removed()), format!("@{HOST}"));
-        for Message {
-            at,
-            xml,
-            text,
-            rows,
-            nick,
-        } in self.generate(now)
-        {
-            let kind = if nick.is_some() { "groupchat" } else { "chat" };
-            let (at, text, nick) = (at.0, text.unwrap_or_default(), nick.unwrap_or_default());
-            for (owner, peer, _) in rows.iter().filter(|row| !removed.contains(&row.0)) {
-                let owner = owner.trim_end_matches(suffix.as_str());
-                let line =
-                    format!("{owner}\t{at}\t{peer}/load\t{peer}\t{xml}\t{text}\t{kind}\t{nick}\n");
-                copy.send(line.into_bytes()).await?;
-            }
-        }
-        copy.finish().await?;
-        Ok(())
+        let removed = Vec::from_iter(self.removed());
+        let messages = self.generate(now).map(move |mut message| {
+            message.rows.retain(|row| !removed.contains(&row.0));
+            message
+        });
+        store_in_ejabberd(database, messages).await
     }
+}
+
+/// `is_compact` selects the current, compressed format of rows.
+fn empty_commit() -> Commit {
+    Commit {
+        is_compact: true,
+        ..Commit::default()
+    }
+}
+
+/// Writes messages, oldest first, into Eider's archive with the calls that the server would have made.
+///
+/// The archive is partitioned by month. `prepare_ahead` creates a month's partition and closes the earlier ones, so no commit may
+/// span two months.
+pub async fn store(
+    storage: &Arc<dyn Storage>,
+    owners: &HashMap<String, AccountId>,
+    messages: impl Iterator<Item = Message>,
+    now: Timestamp,
+) -> Result<()> {
+    let (mut commit, mut month) = (empty_commit(), None::<String>);
+    for message in messages {
+        // The first seven characters of the date are `YYYY-MM`.
+        let message_month = Some(eider_xmpp::datetime::format(message.at.0)[..7].to_owned());
+        if !commit.is_empty()
+            && (message_month != month || commit.messages.len() == COMMIT_MESSAGES)
+        {
+            storage
+                .archive_commit(std::mem::replace(&mut commit, empty_commit()))
+                .await?;
+        }
+        if message_month != month {
+            storage.prepare_ahead(message.at).await?;
+            month = message_month;
+        }
+        for (owner, peer, flags) in message.rows {
+            commit.rows.push(OwnerRow {
+                owner: owners[&owner],
+                at: message.at,
+                message: commit.messages.len(),
+                own_bytes: None,
+                peer,
+                peer_resource: (!flags.outgoing).then(|| "load".to_owned()),
+                flags,
+                kind: if message.nick.is_some() {
+                    MessageKind::Groupchat
+                } else {
+                    MessageKind::Chat
+                },
+                acked_up_to: Position(0),
+            });
+        }
+        commit.messages.push(NewMessage {
+            bytes: message.xml.into(),
+            text: message.text,
+        });
+    }
+    storage.archive_commit(commit).await?;
+    storage.prepare_ahead(now).await?;
+    Ok(())
+}
+
+/// Writes messages into ejabberd's archive.
+pub async fn store_in_ejabberd(
+    database: &mut PgConnection,
+    messages: impl Iterator<Item = Message>,
+) -> Result<()> {
+    let sql =
+        "COPY archive (username, timestamp, peer, bare_peer, xml, txt, kind, nick) FROM STDIN";
+    let mut copy = database.copy_in_raw(sql).await?;
+    let suffix = format!("@{HOST}");
+    for Message {
+        at,
+        xml,
+        text,
+        rows,
+        nick,
+    } in messages
+    {
+        let kind = if nick.is_some() { "groupchat" } else { "chat" };
+        let (at, text, nick) = (at.0, text.unwrap_or_default(), nick.unwrap_or_default());
+        for (owner, peer, _) in &rows {
+            let owner = owner.trim_end_matches(suffix.as_str());
+            let line =
+                format!("{owner}\t{at}\t{peer}/load\t{peer}\t{xml}\t{text}\t{kind}\t{nick}\n");
+            copy.send(line.into_bytes()).await?;
+        }
+    }
+    copy.finish().await?;
+    Ok(())
 }

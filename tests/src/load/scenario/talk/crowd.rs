@@ -6,7 +6,7 @@
 //! messages that have arrived and records their latencies. A *written message* is one with a body, unlike a receipt or a read
 //! marker.
 //!
-//! In the variant with groups, each `GROUP_SIZE` consecutive people share a room. Some of their phones then *sleep*: they connect
+//! In the variant with groups, each 50 consecutive people share a room. Some of their phones then *sleep*: they connect
 //! only to fetch a message.
 
 use std::fmt;
@@ -21,7 +21,7 @@ use super::TalkOptions;
 use super::counters::Counters;
 use super::person::{Cue, Person};
 use super::phone::Phone;
-use super::schedule::{self, GROUP_SIZE, Population};
+use super::schedule::{self, Groups, Population};
 use super::tally::{Counts, Tally};
 use super::target::Target;
 use crate::fuzz::Random;
@@ -94,27 +94,36 @@ impl Crowd {
     /// Logs everybody in, group by group. Each connects to a random cluster member, as behind a load balancer.
     pub async fn log_in(target: Target, options: &TalkOptions) -> Result<Self> {
         let population = Population {
+            first: 0,
             people: options.people,
             // Everybody has five contacts. The target was started with these rosters.
             rosters: Rosters::Five,
-            has_groups: options.talk_groups,
+            groups: match options.talk_groups {
+                true => Groups::Large,
+                false => Groups::None,
+            },
         };
         let members: Arc<[Clients]> = target.clients().into();
         let mut crowd = Self::new(target, population);
         let mut random = Random::new(1);
-        for first in (0..population.people).step_by(GROUP_SIZE as usize) {
-            let at_random =
-                |account| Phone::new(account, members.clone(), random.below(members.len()));
+        for first in (0..population.people).step_by(population.groups.size() as usize) {
+            let at_random = |account| {
+                Phone::new(
+                    account,
+                    population,
+                    members.clone(),
+                    random.below(members.len()),
+                )
+            };
             let phones: Vec<_> = population.group(first).map(at_random).collect();
             let login = |phone: &Phone| (phone.member().clone(), phone.account);
             let accounts: Vec<_> = phones.iter().map(login).collect();
             let logins = login_each(&accounts, Features::ALL, room::SETUP_TIMEOUT).await?;
             let mut connections: Vec<_> = logins.into_iter().map(|(_, one)| one).collect();
-            if population.has_groups {
+            if population.has_groups() {
                 connections = form_group(population, first, &members[0], connections).await?;
             }
-            for (mut phone, mut connection) in phones.into_iter().zip(connections) {
-                phone.is_in_group = population.has_groups;
+            for (phone, mut connection) in phones.into_iter().zip(connections) {
                 // `receivers` includes the push app server. It is only started for Eider.
                 if population.sleeps(phone.account) && crowd.target.receivers.is_some() {
                     connection.ask(&enable_push()).await?;
@@ -129,9 +138,10 @@ impl Crowd {
     /// the pair. Each answers the other's requests for acknowledgement, so the relay reads and writes as often as a server.
     pub async fn relayed(site: &Site, people: u32) -> Result<Self> {
         let population = Population {
+            first: 0,
             people,
             rosters: Rosters::Groups(1),
-            has_groups: false,
+            groups: Groups::None,
         };
         let (relay, endpoint) = Echo::start_relay(site, 2).await?;
         let mut crowd = Self::new(Target::relay(relay), population);
@@ -140,7 +150,10 @@ impl Crowd {
         for account in 0..people {
             let mut connection = connect(&members[0].endpoint, account).await?;
             connection.management = Some(Management::default());
-            crowd.add(Phone::new(account, members.clone(), 0), connection);
+            crowd.add(
+                Phone::new(account, population, members.clone(), 0),
+                connection,
+            );
         }
         Ok(crowd)
     }
@@ -157,7 +170,14 @@ impl Crowd {
 
     /// Makes the people write `rate` more messages per second, until the result is dropped.
     pub fn start_schedule(&self, rate: u32) -> Schedule {
-        schedule::start(self.population, self.cues.clone(), self.tally.clone(), rate)
+        let random = Random::new(rate.into());
+        schedule::start(
+            self.population,
+            self.cues.clone(),
+            self.tally.clone(),
+            rate.into(),
+            random,
+        )
     }
 
     /// Makes everybody log in after the next lost connection, instead of resuming.
@@ -236,7 +256,7 @@ async fn form_group(
     clients: &Clients,
     mut connections: Vec<Connection>,
 ) -> Result<Vec<Connection>> {
-    let address = schedule::room(first);
+    let address = population.room(first);
     let members = population.group(first);
     let owner = connections.first_mut().context("the group is empty")?;
     room::create(owner, &address, &room::ROLES).await?;

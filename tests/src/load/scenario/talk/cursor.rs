@@ -7,6 +7,8 @@ pub struct Cursor {
     room: Option<String>,
     /// The stanza-id up to which the phone has the whole archive.
     caught_up_to: Option<String>,
+    /// Without a stanza-id, the phone has the archive up to this time (XEP-0082).
+    pub start: Option<String>,
     is_behind: bool,
 }
 
@@ -15,6 +17,7 @@ impl Cursor {
         Self {
             room,
             caught_up_to: None,
+            start: None,
             is_behind: false,
         }
     }
@@ -51,9 +54,17 @@ impl Cursor {
             .caught_up_to
             .as_ref()
             .map(|id| format!("<after>{id}</after>"));
+        let form = match (&after, &self.start) {
+            (None, Some(start)) => format!(
+                "<x xmlns='jabber:x:data' type='submit'>\
+                 <field var='FORM_TYPE' type='hidden'><value>urn:xmpp:mam:2</value></field>\
+                 <field var='start'><value>{start}</value></field></x>"
+            ),
+            _ => String::new(),
+        };
 
         format!(
-            "<iq type='set' id='q'{}><query xmlns='urn:xmpp:mam:2'>\
+            "<iq type='set' id='q'{}><query xmlns='urn:xmpp:mam:2'>{form}\
              <set xmlns='http://jabber.org/protocol/rsm'><max>50</max>{}</set></query></iq>",
             to.unwrap_or_default(),
             after.unwrap_or_default()

@@ -15,7 +15,6 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep_until;
 
 use super::phone::Phone;
-use super::schedule::{GROUP_SIZE, room};
 use super::stanzas::{self, To};
 use super::tally::Tally;
 use crate::fuzz::Random;
@@ -49,14 +48,14 @@ fn id_of<'a>(stanza: &'a [u8], tag: &str) -> Option<&'a str> {
 }
 
 pub struct Person {
-    phone: Phone,
+    pub phone: Phone,
     /// The stanza-id of each arrival, for detecting repetitions. The key is the kind (`<message`, `<received` or `<displayed`)
     /// and the id of the written message.
     arrived: HashMap<(&'static str, String), String>,
     /// The full JID.
     jid: String,
     /// The JID in the person's group.
-    occupant: String,
+    pub occupant: String,
     /// Whether the phone connects only to fetch a message.
     sleeps: bool,
     awake_until: Instant,
@@ -75,10 +74,9 @@ impl Person {
     pub fn new(phone: Phone, sleeps: bool, tally: Arc<Tally>, recorder: Recorder) -> Self {
         let account = phone.account;
         let mut random = Random::new(account.into());
-        let nick = account % GROUP_SIZE;
         Self {
             jid: format!("{}/{RESOURCE}", phone.member().jid(account)),
-            occupant: format!("{}/{nick}", room(account)),
+            occupant: format!("{}/{}", phone.room, phone.nick),
             phone,
             arrived: HashMap::new(),
             sleeps,
@@ -152,10 +150,7 @@ impl Person {
             }
             drained?;
             let now = Instant::now();
-            while let Some((_, marker)) = self.pending_markers.pop_front_if(|(at, _)| *at <= now) {
-                self.phone.send(connection, marker);
-            }
-            let next_marker = self.pending_markers.front().map(|(at, _)| *at);
+            let next_marker = self.send_markers(connection, now);
             let until = match self.expected_messages {
                 1.. => self.awake_until + MESSAGE_TIMEOUT,
                 _ => self.awake_until,
@@ -174,7 +169,15 @@ impl Person {
         }
     }
 
-    fn handle_cue(&mut self, cue: Cue, connection: &mut Connection) {
+    /// Sends the read markers that are due, and returns the time of the next one.
+    pub fn send_markers(&mut self, connection: &mut Connection, now: Instant) -> Option<Instant> {
+        while let Some((_, marker)) = self.pending_markers.pop_front_if(|(at, _)| *at <= now) {
+            self.phone.send(connection, marker);
+        }
+        self.pending_markers.front().map(|(at, _)| *at)
+    }
+
+    pub fn handle_cue(&mut self, cue: Cue, connection: &mut Connection) {
         match cue {
             Cue::Type(to) => self.phone.send(connection, stanzas::typing(&self.jid, &to)),
             Cue::Send(to, due) => {
@@ -195,7 +198,7 @@ impl Person {
     }
 
     /// Counts a stanza. Returns the receipt or the archive query that must follow it.
-    fn receive(&mut self, stanza: &[u8]) -> Option<String> {
+    pub fn receive(&mut self, stanza: &[u8]) -> Option<String> {
         if !stanza.starts_with(b"<message") {
             if is_error(stanza) {
                 self.tally.note(stanza);
@@ -297,7 +300,7 @@ impl Person {
         if attribute(message, "from")? == self.occupant {
             self.recorder.count(1);
         } else if self.random.below(OCCUPANTS_PER_READER) == 0 {
-            let group = To::Group(room(self.phone.account));
+            let group = To::Group(self.phone.room.clone());
             self.mark_later(&group, stanza_id);
         }
         Some(())

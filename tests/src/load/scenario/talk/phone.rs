@@ -9,7 +9,7 @@ use memchr::memmem;
 use tokio::time::sleep;
 
 use super::cursor::Cursor;
-use super::schedule::{GROUP_SIZE, room};
+use super::schedule::Population;
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
 use crate::load::scanner::attribute;
@@ -27,21 +27,30 @@ pub struct Phone {
     member: usize,
     /// The last stanzas that were sent, including all that the server has not acknowledged.
     unacknowledged: VecDeque<String>,
-    pub is_in_group: bool,
+    pub room: String,
+    pub nick: u32,
+    is_in_group: bool,
     pub own_archive: Cursor,
     pub group_archive: Cursor,
 }
 
 impl Phone {
-    pub fn new(account: u32, members: Arc<[Clients]>, member: usize) -> Self {
+    pub fn new(
+        account: u32,
+        population: Population,
+        members: Arc<[Clients]>,
+        member: usize,
+    ) -> Self {
         Self {
             account,
             members,
             member,
             unacknowledged: VecDeque::new(),
-            is_in_group: false,
+            room: population.room(account),
+            nick: population.nick(account),
+            is_in_group: population.has_groups(),
             own_archive: Cursor::new(None),
-            group_archive: Cursor::new(Some(room(account))),
+            group_archive: Cursor::new(Some(population.room(account))),
         }
     }
 
@@ -64,10 +73,24 @@ impl Phone {
         self.unacknowledged.drain(..older);
     }
 
-    /// Resumes the session, or logs in, joins the group and starts to catch up. Then it resends the stanzas that the server has
-    /// not counted.
+    /// The presence with which it joins its group.
+    pub fn join(&self) -> String {
+        join_presence(&self.room, self.nick)
+    }
+
+    /// Resumes the session or logs in, and continues on the new connection.
     pub async fn reconnect(&mut self, old: &Management) -> Result<Connection> {
-        let (mut connection, is_resumed) = self.try_members(old).await?;
+        let (connection, is_resumed) = self.try_members(old).await?;
+        self.continue_on(connection, is_resumed, old)
+    }
+
+    /// With a new session, joins the group and starts to catch up. Then it resends the stanzas that the server has not counted.
+    pub fn continue_on(
+        &mut self,
+        mut connection: Connection,
+        is_resumed: bool,
+        old: &Management,
+    ) -> Result<Connection> {
         let counts = connection.management.as_mut();
         let counts = counts.context("no stream management")?;
         if is_resumed {
@@ -82,7 +105,7 @@ impl Phone {
             self.unacknowledged.push_front(self.own_archive.query());
             if self.is_in_group {
                 self.group_archive.fall_behind();
-                let join = join_presence(&room(self.account), self.account % GROUP_SIZE);
+                let join = self.join();
                 self.unacknowledged.push_front(join);
             }
         }

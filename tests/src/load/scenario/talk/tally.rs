@@ -87,9 +87,14 @@ impl Tally {
         }
     }
 
+    /// When the message with this id was due.
+    pub fn due(&self, id: &str) -> Option<Instant> {
+        Some(self.epoch + Duration::from_micros(stanzas::due_us(id)?))
+    }
+
     /// Counts the arrival of the message with this id, or of an answer to it. Returns the time since the message was due.
     pub fn count(&self, id: &str) -> Option<Duration> {
-        let due = self.epoch + Duration::from_micros(stanzas::due_us(id)?);
+        let due = self.due(id)?;
         let mut counts = self.counts.lock();
         if due < counts.since {
             return None;
