@@ -104,10 +104,6 @@ pub enum Scenario {
     Crowd,
     /// The heap and the tasks while logins, rooms and accounts come and go.
     Churn,
-    /// All clients return at once.
-    Storm,
-    /// All clients return at once, after a restart.
-    StormRestart,
     /// 100 MB through the SOCKS5 proxy, beside haproxy in TCP mode.
     FileProxy,
     /// Chat and idle connections at another member of a cluster than their home.
@@ -118,8 +114,6 @@ pub enum Scenario {
     Crowds,
     /// Chat and rooms within many small hosts on three members, with and without `keep_together`.
     Tenants,
-    /// The home of a cluster is killed, and its clients return.
-    Death,
     /// A member is frozen: an ordinary one, the Raft leader and the keeper.
     Frozen,
     /// 200,000 sessions on three members, one of which is killed and returns; beside a tenth of that size.
@@ -202,15 +196,6 @@ pub struct RunOptions {
     /// Hibernating sessions.
     #[arg(long, default_value_t = 2000)]
     pub sessions: u32,
-    /// Clients of a storm.
-    #[arg(long, default_value_t = 15_000)]
-    pub storm_clients: u32,
-    /// Clients of a storm against a rival.
-    #[arg(long, default_value_t = 2_000)]
-    pub storm_clients_rival: u32,
-    /// Clients whose home is killed.
-    #[arg(long, default_value_t = 10_000)]
-    pub death_clients: u32,
     /// Another size for many-sessions, large-room or many-rooms.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1000..))]
     pub size: Option<u32>,

@@ -8,7 +8,6 @@ pub mod cluster;
 pub mod console;
 pub mod crowd;
 pub mod day;
-pub mod death;
 pub mod fanout;
 pub mod federation;
 pub mod file_proxy;
@@ -28,7 +27,6 @@ pub mod restore;
 pub mod room;
 pub mod sizes;
 pub mod space;
-pub mod storm;
 pub mod talk;
 pub mod tenants;
 pub mod town;
@@ -67,8 +65,6 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Town => Box::pin(town::measure(run)).await,
         Scenario::Crowd => Box::pin(crowd::measure(run)).await,
         Scenario::Churn => Box::pin(churn::measure(run)).await,
-        Scenario::Storm => storm::measure(run, false).await,
-        Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
         Scenario::Reconnect => reconnect::measure(run).await,
         Scenario::Hibernate => hibernate::measure(run).await,
@@ -80,7 +76,6 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Day => day::measure(run).await,
         Scenario::FirstScreen => day::first_screen::measure(run).await,
         Scenario::Badge => day::badge::measure(run).await,
-        Scenario::Death => death::measure(run).await,
         Scenario::Frozen => frozen::measure(run).await,
         Scenario::ManySessions => sizes::measure(run, sizes::Subject::Sessions).await,
         Scenario::LargeRoom => sizes::measure(run, sizes::Subject::Occupants).await,

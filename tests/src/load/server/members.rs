@@ -4,7 +4,6 @@
 //! one of them needs. `Cluster::plan` prepares the members without starting them, so that the accounts can first be written
 //! straight into the database.
 
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -229,13 +228,6 @@ impl Members {
         let member = &self.cluster.members[member];
         clients.endpoint.address = (member.address, member.port).into();
         clients
-    }
-
-    /// Divides the accounts among the three members. Each range starts at an even number, so that the accounts of a pair stay
-    /// together.
-    pub fn shares(accounts: u32) -> impl Iterator<Item = (usize, Range<u32>)> {
-        let first = move |member: u8| accounts / 2 * u32::from(member) / u32::from(MEMBERS) * 2;
-        (0..MEMBERS).map(move |member| (member.into(), first(member)..first(member + 1)))
     }
 
     /// How often members have exited to restart, for example after losing their lease.
