@@ -64,7 +64,7 @@ impl SavedSessions for Postgres {
         removed: &[SessionRecord],
     ) -> Result<(), Error> {
         let sql = "WITH removed AS (DELETE FROM session_record
-                   WHERE (account, resource) IN (SELECT * FROM unnest($5::bigint[], $6::text[])))
+                   WHERE (account, resource) IN (SELECT * FROM unnest((SELECT $5::bigint[]), $6::text[])))
                    INSERT INTO session_record (account, resource, bare, directed)
                    SELECT * FROM unnest($1::bigint[], $2::text[], $3::text[], $4::text[])
                    ON CONFLICT (account, resource) DO UPDATE SET directed = excluded.directed";

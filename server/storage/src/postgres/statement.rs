@@ -296,8 +296,9 @@ fn add_owners(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
         acked.push(up_to);
         above.push(ranges);
     }
+    // The subquery hides the array's length from the planner, which would otherwise plan each commit with watermarks again.
     let columns = [
-        builder.add(owner)?,
+        format!("(SELECT {})", builder.add(owner)?),
         builder.add(acked)?,
         builder.add(above)?,
     ]

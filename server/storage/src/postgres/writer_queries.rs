@@ -90,12 +90,14 @@ pub(super) async fn load_heads(
     //
     // `w` inserts the first block. If `claimed`, the block reaches at least to `last_imported`, because imports can still add
     // rows up to there, and those are never compact.
+    //
+    // The subquery around an array hides its length from the planner, which would otherwise plan each call again.
     let last_imported = Position::LAST_IMPORTED.0;
     let sql = format!(
         "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,
          nullif(greatest(o.acked_up_to, a.pos - nullif(a.flags >> 3, 0)), o.acked_up_to) AS told
-         FROM archive_owner o LEFT JOIN LATERAL archive_newest(o.owner) a ON true
-         WHERE o.owner = ANY ($1)),
+         FROM unnest((SELECT $1::bigint[])) u (owner), LATERAL (SELECT * FROM archive_owner WHERE owner = u.owner OFFSET 0) o
+         LEFT JOIN LATERAL archive_newest(o.owner) a ON true),
          w AS (INSERT INTO archive_words (owner, after_pos, last_pos, hashes)
          SELECT owner, -1, greatest(pos, CASE WHEN $2 THEN {last_imported} END), '' FROM h
          WHERE (SELECT max(after_pos) FROM archive_words w WHERE w.owner = h.owner) IS NULL
@@ -123,8 +125,8 @@ pub(super) async fn load_heads(
     }
     if !outdated.is_empty() {
         sqlx::query(
-            "UPDATE archive_owner o SET acked_up_to = u.acked FROM unnest($1::bigint[], $2::bigint[]) u (owner, acked)
-             WHERE o.owner = u.owner",
+            "UPDATE archive_owner o SET acked_up_to = u.acked
+             FROM unnest((SELECT $1::bigint[]), $2::bigint[]) u (owner, acked) WHERE o.owner = u.owner",
         )
         .bind(outdated)
         .bind(watermarks)

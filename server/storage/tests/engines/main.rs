@@ -13,6 +13,7 @@ mod hook_queue;
 mod members;
 mod outbox;
 mod overload;
+mod plans;
 mod postgres;
 mod pubsub_queue;
 mod replica;
