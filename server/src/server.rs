@@ -335,6 +335,7 @@ impl Setup {
             rooms: core.parts.router.rooms().clone(),
             pubsub: core.parts.router.pubsub().clone(),
             stanza_ids: core.parts.stanza_ids.clone(),
+            origin_ids: core.parts.writer.origin_ids().clone(),
             remote_domains: core.dispatcher.remote_domains.clone(),
             attempts: parts.attempts,
             audit: self.internal.audit.clone(),

@@ -23,6 +23,7 @@ mod erasure;
 mod export;
 mod fast;
 mod file_proxy;
+mod first_messages;
 mod full_disk;
 mod fuzz;
 mod groups;

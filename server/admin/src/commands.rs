@@ -14,6 +14,7 @@ use eider_core::account::changes::AccountChanges;
 use eider_core::hooks::Hooks;
 use eider_core::messages::federation::RemoteDomains;
 use eider_core::messages::notices::Notices;
+use eider_core::messages::origin_ids::OriginIds;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_gateways::Components;
 use eider_muc::Rooms;
@@ -60,6 +61,8 @@ pub struct RunningServer {
     pub pubsub: PubsubServices,
     /// Encodes and decodes stanza-ids.
     pub stanza_ids: Arc<StanzaIds>,
+    /// The origin-ids of recent messages, which an import outdates.
+    pub origin_ids: Arc<OriginIds>,
     /// Sends the server's own IQ requests to remote servers.
     pub remote_domains: Arc<RemoteDomains>,
     /// Tracks login attempts.

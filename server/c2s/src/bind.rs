@@ -518,6 +518,8 @@ impl Binding {
                 .resends
                 .check_for(account, unresumed, Instant::now(), time);
             *handle.resends.lock() = watch;
+            let origin_ids = self.parts.writer.origin_ids();
+            origin_ids.prepare(account, handle.bare.as_str());
         }
         self.record_login_details(&handle);
         handle.set_device_password(self.login_basis.device_password);

@@ -6,6 +6,7 @@ pub mod federation;
 pub mod file_use;
 pub mod message;
 pub mod notices;
+pub mod origin_ids;
 pub mod pipeline;
 pub mod recent;
 pub mod retraction;

@@ -73,7 +73,7 @@ fn origin_hash(stanza: &Stanza) -> Option<u64> {
 pub type SenderKey = (u64, Option<Resumable>);
 
 /// The key under which the earlier messages of a stanza's sender are remembered.
-pub fn sender_key(input: &Incoming, failed: &[Resumable]) -> SenderKey {
+fn sender_key(input: &Incoming, failed: &[Resumable]) -> SenderKey {
     (input.from.key, failed.first().copied())
 }
 
@@ -90,6 +90,22 @@ fn share_limit<K, T>(lists: &mut HashMap<K, Vec<T>>, limit: usize) {
 }
 
 impl Task {
+    /// Whether [`Task::find_original`] needs the database for this message.
+    pub(crate) fn must_read_earlier(&self, input: &Incoming, failed: &[Resumable]) -> bool {
+        if self
+            .recent_messages
+            .contains_key(&sender_key(input, failed))
+        {
+            return false;
+        }
+        let RoomState::Room(room) = &self.state else {
+            return true;
+        };
+        let ids = self.shared.post.writer.origin_ids();
+        !(failed.is_empty()
+            && ids.is_new(room.id(), self.jid.as_str(), &input.stanza, input.from.key))
+    }
+
     /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
     pub(crate) async fn find_original(
         &mut self,
@@ -97,7 +113,7 @@ impl Task {
         failed: &[Resumable],
     ) -> Result<Option<Position>, Error> {
         let session = sender_key(input, failed);
-        if !self.recent_messages.contains_key(&session) {
+        if self.must_read_earlier(input, failed) {
             let earlier = self.read_earlier(input, failed).await?;
             if self.recent_messages.len() == CLIENTS_MAX {
                 self.recent_messages.clear();
@@ -105,10 +121,10 @@ impl Task {
             self.recent_messages.insert(session, earlier);
             share_limit(&mut self.recent_messages, REMEMBERED_MAX);
         }
-        let earlier = self.recent_messages.entry(session).or_default();
-        if earlier.is_empty() {
+        let earlier = self.recent_messages.get_mut(&session);
+        let Some(earlier) = earlier.filter(|earlier| !earlier.is_empty()) else {
             return Ok(None);
-        }
+        };
         let (new, origin) = (
             Fingerprint::new(&input.stanza, failed),
             origin_hash(&input.stanza),

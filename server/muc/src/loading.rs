@@ -151,6 +151,8 @@ impl Task {
         stream::iter(&clients)
             .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(cache, client))
             .await;
+        let origin_ids = self.shared.post.writer.origin_ids();
+        origin_ids.prepare(room.id(), self.jid.as_str());
         fault::reached(Point::RoomLoaded);
         self.state = RoomState::Room(Box::new(room));
         Ok(effects)

@@ -37,7 +37,7 @@ use crate::bulk_retraction::RetractJob;
 use crate::catch_up::MissedPage;
 use crate::database_turns::Turn;
 use crate::delivery;
-use crate::duplicates::{ArchivedDigests, SenderKey, sender_key};
+use crate::duplicates::{ArchivedDigests, SenderKey};
 use crate::federated_users::FederatedUsers;
 use crate::moderation::Redaction;
 use crate::notifications::Post;
@@ -284,17 +284,13 @@ impl Task {
     }
 
     /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject
-    /// changes and retractions. A possible duplicate may overlap only if its sender's earlier messages are already in
-    /// `recent_messages`, because the original may be among the pending ones. A page for a client that is behind never waits: see
+    /// changes and retractions. A possible duplicate may overlap only if its sender's earlier messages need not be
+    /// read, because the original may be among the pending ones. A page for a client that is behind never waits: see
     /// [`Task::send_missed_page`].
     fn may_overlap(&self, work: &Work) -> bool {
         let input = match work {
             Work::Event(Event::Received(input, _)) => input,
-            Work::MaybeResent(input, _, lineage)
-                if self
-                    .recent_messages
-                    .contains_key(&sender_key(input, lineage)) =>
-            {
+            Work::MaybeResent(input, _, lineage) if !self.must_read_earlier(input, lineage) => {
                 input
             }
             Work::Read(..) | Work::Follower(_) => return true,

@@ -228,6 +228,7 @@ impl Member {
         core.dispatcher.cache.forget_where(is_in_slots);
         core.dispatcher.rosters.forget_all();
         core.extensions.avatars.forget_all();
+        parts.writer.origin_ids().forget_where(is_in_slots);
         // Expect duplicates, because this member does not know what these accounts have sent recently.
         parts.resends.suspect_all(is_in_slots);
         // Only the mirrors from dead runs are needed, because a live home has saved its sessions in the database.

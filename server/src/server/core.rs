@@ -147,6 +147,9 @@ impl Core {
         tasks::spawn(parts.presence.push.clone().run(parts.draining.clone()));
         let sources = extensions.sourced.sources.clone().run_background_work();
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
+        let origin_ids = parts.writer.origin_ids().clone();
+        let reading = origin_ids.run(parts.storage.clone(), parts.writer.clone());
+        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(reading));
         // Keep the access rules up to date with the administrators that account sources name.
         let admins = admins::follow(
             deps.storage.clone(),

@@ -7,6 +7,8 @@
 //! A row is a debt if it has [`RowFlags::debt`] and the account's [`Watermark`] does not cover it. Rows that are not archived
 //! exist only for delivery, and [`Archive::archive_forget_paid`] deletes them once they are paid.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 
@@ -352,6 +354,18 @@ pub struct SentPage {
     pub complete: bool,
 }
 
+/// Selects the rows for [`Archive::archive_recent_stanzas`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RecentRange {
+    /// The rows from this time on.
+    pub since: Timestamp,
+    /// Also the rows that are at most so much older than the owner's newest archived row.
+    pub last_seconds: u32,
+    /// The limits for each owner.
+    pub rows_max: u32,
+    pub bytes_max: u64,
+}
+
 /// The retention limits of an archive. `None` means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ArchiveRetention {
@@ -509,6 +523,15 @@ pub trait Archive: Sync {
         bytes_max: u64,
         last_seconds: u32,
     ) -> Result<SentPage, Error>;
+
+    /// Each owner's recent stanzas, sent or received, archived or not, in any order. An owner is left out if they would not show
+    /// all of its recent messages: if they exceed a limit, if it has resend keys or recent rows in an archive database, or if the
+    /// clock was set back across the start of its range.
+    async fn archive_recent_stanzas(
+        &self,
+        owners: &[AccountId],
+        range: RecentRange,
+    ) -> Result<HashMap<AccountId, Vec<Bytes>>, Error>;
 
     /// Resend keys of an account without an archive, newest first, at most `limit`, none before `not_before`.
     async fn archive_resend_keys(

@@ -64,6 +64,11 @@ impl ClockSteps {
         true
     }
 
+    /// Whether `at` is within a backward step.
+    pub(crate) fn contains(&self, at: Timestamp) -> bool {
+        self.around(at) != (at, at)
+    }
+
     /// Returns two times that enclose `at`, and for which a search by position is valid. If `at` is within a backward step, they
     /// are the ends of that step. Otherwise both are `at`.
     pub(crate) fn around(&self, at: Timestamp) -> (Timestamp, Timestamp) {

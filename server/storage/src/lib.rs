@@ -85,8 +85,8 @@ pub use accounts::{
 pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, ArchivedRow, Commit,
     CommitError, DEBT_SCAN_ROWS_MAX, DebtCleanup, DebtPage, DebtTotal, DebtTotals, Direction,
-    MessageKind, NewMessage, OwnerRow, PageRequest, PosRange, Position, ResendKey, Retained,
-    RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
+    MessageKind, NewMessage, OwnerRow, PageRequest, PosRange, Position, RecentRange, ResendKey,
+    Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
 };
 pub use audit::{Audit, AuditEntry};
 pub use backup_file::{BackupFile, open_uncached};

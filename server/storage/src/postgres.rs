@@ -8,6 +8,7 @@ mod archive;
 pub(crate) mod archive_databases;
 mod archive_query;
 mod archive_reader;
+mod archive_recent;
 mod archive_scan;
 mod archive_search;
 mod clients;

@@ -17,8 +17,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-/// The beginning of the periodic write of watermarks, which is background work although it names accounts.
-const WATERMARKS: &str = "WITH o AS (UPDATE archive_owner";
+/// The beginnings of statements that are background work although they name accounts: the periodic write of watermarks, and the
+/// read of origin-ids.
+const BACKGROUND: [&str; 2] = ["WITH o AS (UPDATE archive_owner", "WITH recent AS"];
 /// Part of a join, although it names no account.
 const NICKNAME_CHECK: &str = "name_key = ANY";
 
@@ -80,8 +81,8 @@ impl State {
             .markers
             .iter()
             .any(|marker| memmem::find(body, marker).is_some());
-        backend.is_marked |=
-            (has_marker || text.contains(NICKNAME_CHECK)) && !text.starts_with(WATERMARKS);
+        let is_background = BACKGROUND.iter().any(|start| text.starts_with(start));
+        backend.is_marked |= (has_marker || text.contains(NICKNAME_CHECK)) && !is_background;
         backend.unmarked.push(text);
 
         if backend.is_marked {

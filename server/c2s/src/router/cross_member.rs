@@ -23,7 +23,7 @@ use eider_core::peers::messages::{PossibleResend, SenderCopy};
 use eider_core::peers::{Receipt, Verdict, messages};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::resends::arrival_key;
-use eider_core::sessions::resends::federation::Seen;
+use eider_core::sessions::resends::federation::{Seen, is_precaution};
 use eider_core::sessions::resumable::{Lineage, Resumable};
 use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
@@ -97,6 +97,31 @@ impl Router {
         message.resend_key =
             arrival_key(sender.id, &message.stanza, eider_base::clock::timestamp());
         Some(sender.id)
+    }
+
+    /// Whether the origin-id shows that the recipient, `owner`, does not have this message yet. The home of a remote domain
+    /// cannot tell, because `owner` is then the sender, whose messages other members store too.
+    fn has_new_origin_id(
+        &self,
+        message: &Message,
+        owner: AccountId,
+        run: Run,
+        resend_mark: &PossibleResend,
+    ) -> bool {
+        if message.outward.is_some() || !is_precaution(resend_mark) {
+            return false;
+        }
+        // A session that has moved to another member counts as a new one.
+        let session = resend_mark.by ^ run;
+        let since = Timestamp(resend_mark.since);
+        let ids = self.writer.origin_ids();
+        ids.is_new_since(
+            owner,
+            message.to.bare_str(),
+            &message.stanza,
+            session,
+            since,
+        )
     }
 
     /// Sends a message to its recipient's home. The sender's side is stored once the recipient's is accepted.
@@ -173,6 +198,12 @@ impl Router {
                 run_check(),
                 self.config.borrow().limits.stanzas_in_progress_max(),
             );
+            if check == Seen::Unknown
+                && let Some(resend_mark) = &resend_mark
+                && self.has_new_origin_id(&message, owner, run, resend_mark)
+            {
+                check = Seen::New;
+            }
             // Fill the cache from the database. The original may still be queued in the writer, so `settled` is awaited before
             // `read` runs. If only messages in transit between two members can be duplicates, about `max_in_flight` are read.
             while check == Seen::Unknown {

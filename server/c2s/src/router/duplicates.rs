@@ -44,6 +44,16 @@ impl Router {
     ) -> Option<Step> {
         let mut watch = from.resends.lock();
         watch.forget_if_over(Instant::now());
+        // A client that has failed to resume, or has announced a resend, is likely to resend, and also by plain ids.
+        if matches!(*watch, DuplicateCheck::NotLoaded(_))
+            && watch.failed().is_empty()
+            && let Some(account) = from.account
+        {
+            let ids = self.writer.origin_ids();
+            if ids.is_new(account, from.bare.as_str(), &message.stanza, from.key) {
+                return None;
+            }
+        }
         match &mut *watch {
             DuplicateCheck::NotLoaded(suspicion) if suspicion.concerns(&message.stanza) => {
                 let suspicion = suspicion.as_ref().clone();

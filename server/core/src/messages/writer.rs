@@ -39,6 +39,7 @@ use self::heartbeat::Outcome;
 pub use self::heartbeat::{Heartbeat, WriterProblem};
 use self::queue::Queue;
 use crate::messages::message::{Message, RemoteDelivery};
+use crate::messages::origin_ids::OriginIds;
 use crate::messages::stanza_ids::StanzaIds;
 use crate::sessions::ledger::Acknowledged;
 
@@ -127,6 +128,7 @@ impl Submission {
 #[derive(Clone)]
 pub struct Writer {
     closer: Arc<QueueCloser>,
+    origin_ids: Arc<OriginIds>,
     heartbeat: Arc<Heartbeat>,
     metrics: Arc<Metrics>,
 }
@@ -135,6 +137,7 @@ pub struct Writer {
 #[derive(Clone)]
 pub struct WeakWriter {
     closer: Weak<QueueCloser>,
+    origin_ids: Arc<OriginIds>,
     heartbeat: Arc<Heartbeat>,
     metrics: Arc<Metrics>,
 }
@@ -144,6 +147,7 @@ impl WeakWriter {
     pub fn upgrade(&self) -> Option<Writer> {
         Some(Writer {
             closer: self.closer.upgrade()?,
+            origin_ids: self.origin_ids.clone(),
             heartbeat: self.heartbeat.clone(),
             metrics: self.metrics.clone(),
         })
@@ -201,6 +205,7 @@ impl Writer {
         };
         let writer = Writer {
             closer: Arc::new(QueueCloser(queue)),
+            origin_ids: Arc::default(),
             heartbeat,
             metrics,
         };
@@ -211,6 +216,7 @@ impl Writer {
     pub fn weak(&self) -> WeakWriter {
         WeakWriter {
             closer: Arc::downgrade(&self.closer),
+            origin_ids: self.origin_ids.clone(),
             heartbeat: self.heartbeat.clone(),
             metrics: self.metrics.clone(),
         }
@@ -225,6 +231,11 @@ impl Writer {
     /// The writer's heartbeat, for health checks. It does not keep the writer alive.
     pub fn heartbeat(&self) -> Arc<Heartbeat> {
         self.heartbeat.clone()
+    }
+
+    /// The origin-ids of recent messages, including those that are queued here.
+    pub fn origin_ids(&self) -> &Arc<OriginIds> {
+        &self.origin_ids
     }
 
     /// Submits a message with the weight of its sender's traffic class. The answer comes after delivery. It is an error if the
@@ -263,6 +274,7 @@ impl Writer {
         is_sender_copy: bool,
     ) {
         fault::reached(Point::Queued);
+        let submitted = self.origin_ids.submitted(&message);
         let submission = Submission {
             message,
             since: Instant::now(),
@@ -272,6 +284,9 @@ impl Writer {
         };
         if let Some(limit) = self.closer.0.push(submission) {
             self.metrics.refused(limit);
+        }
+        if let Some(submitted) = submitted {
+            self.origin_ids.add(submitted);
         }
     }
 

@@ -45,7 +45,7 @@ const REMEMBERED_MESSAGES: usize = 50_000;
 const PAGE_MESSAGES: u32 = 5_000;
 const PAGE_BYTES: u64 = 1024 * 1024;
 /// Older messages are not compared. This is twice the longest resumption time of a session without push notifications.
-const RESEND_MAX_AGE: Duration = Duration::from_secs(7_200);
+pub(crate) const RESEND_MAX_AGE: Duration = Duration::from_secs(7_200);
 /// How long after a session's start its messages are checked for duplicates.
 const CHECK_PERIOD: Duration = Duration::from_secs(300);
 /// Longer than one attempt to read from the database.

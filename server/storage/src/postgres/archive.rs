@@ -12,7 +12,10 @@
 //! A `PooledConnection` is a connection borrowed from a pool. The pool `login` serves all small queries, and `console` the long operations.
 //! `begin_upkeep` starts a transaction on `console`, and `end` commits it or, after an error, rolls it back.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
+use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::accounts::delete_rows;
@@ -20,12 +23,12 @@ use super::archive_databases::reads::{Keys, Page, Peers, Source};
 use super::archive_databases::retention::record_deletion;
 use super::archive_scan::Scan;
 use super::pool::PooledConnection;
-use super::{Postgres, archive_query, get, scalar, word_index};
+use super::{Postgres, archive_query, archive_recent, get, scalar, word_index};
 use crate::{
     AccountId, Archive, ArchiveDatabases, ArchiveFilter, ArchiveMetadata, ArchivePage,
     ArchiveRetention, Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Direction, Error,
-    PageRequest, PosRange, Position, ResendKey, Retained, RowFlags, SentPage, SentRow, Timestamp,
-    Unknown, Watermark,
+    PageRequest, PosRange, Position, RecentRange, ResendKey, Retained, RowFlags, SentPage, SentRow,
+    Timestamp, Unknown, Watermark,
 };
 
 /// The newest position that the owner `$1` was ever assigned. If that row is deleted, `pos_floor` (the newest position that
@@ -284,6 +287,14 @@ impl Archive for Postgres {
             rows: sent.collect(),
             complete: page.complete,
         })
+    }
+
+    async fn archive_recent_stanzas(
+        &self,
+        owners: &[AccountId],
+        range: RecentRange,
+    ) -> Result<HashMap<AccountId, Vec<Bytes>>, Error> {
+        archive_recent::stanzas(&mut self.archive.acquire().await?, owners, range).await
     }
 
     async fn archive_resend_keys(

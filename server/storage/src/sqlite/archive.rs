@@ -3,6 +3,7 @@
 //! `pos_floor` keeps the positions of deleted rows from being reused. The bits of `flags` are 1 (visible to archive queries), 2
 //! (a delivery debt) and 4 (sent by the owner). A row without bit 1 exists only for delivery, and is deleted when it is paid.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -19,8 +20,8 @@ use super::{Sqlite, all, blob, optional, resend_keys};
 use crate::packing::stanza_of;
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, Commit,
-    CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position, ResendKey,
-    Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
+    CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position, RecentRange,
+    ResendKey, Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
 };
 
 /// The number of accounts scanned in one step of deleting acknowledged rows.
@@ -259,6 +260,24 @@ impl Archive for Sqlite {
         .await
     }
 
+    async fn archive_recent_stanzas(
+        &self,
+        owners: &[AccountId],
+        range: RecentRange,
+    ) -> Result<HashMap<AccountId, Vec<Bytes>>, Error> {
+        let owners = owners.to_vec();
+        self.read(move |connection| {
+            let mut recent = HashMap::new();
+            for owner in owners.iter().copied() {
+                if let Some(stanzas) = recent_stanzas(connection, owner, range)? {
+                    recent.insert(owner, stanzas);
+                }
+            }
+            Ok(recent)
+        })
+        .await
+    }
+
     async fn archive_resend_keys(
         &self,
         account: AccountId,
@@ -268,6 +287,41 @@ impl Archive for Sqlite {
         self.read(move |connection| resend_keys::read(connection, account, limit, not_before))
             .await
     }
+}
+
+/// One owner's part of [`Archive::archive_recent_stanzas`].
+fn recent_stanzas(
+    connection: &Connection,
+    owner: AccountId,
+    range: RecentRange,
+) -> Result<Option<Vec<Bytes>>, Error> {
+    let sql = "SELECT at FROM archive WHERE owner = ?1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1";
+    let newest: Option<i64> = optional(connection, sql, [owner.0], |row| row.get(0))?;
+    let before_newest = newest.map(|at| Timestamp(at).minus_seconds(range.last_seconds.into()));
+    let since = before_newest.map_or(range.since, |at| at.min(range.since));
+
+    let has_keys = !resend_keys::read(connection, owner, 1, Timestamp(0))?.is_empty();
+    if has_keys || archive_query::clock_steps(connection)?.contains(since) {
+        return Ok(None);
+    }
+
+    let first = first_at_or_after(connection, owner, since)?;
+    let limit = i64::from(range.rows_max) + 1;
+    let sql = "SELECT coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes)), 0)
+               FROM archive a LEFT JOIN message m ON m.id = a.message WHERE a.owner = ?1 AND a.pos >= ?2 ORDER BY a.pos LIMIT ?3";
+    let sizes: Vec<i64> = all(connection, sql, [owner.0, first, limit], |row| row.get(0))?;
+    let bytes: i64 = sizes.iter().sum();
+    if sizes.len() > range.rows_max as usize || bytes as u64 > range.bytes_max {
+        return Ok(None);
+    }
+
+    let sql = "SELECT coalesce(a.own_bytes, m.bytes), a.unpacked_size
+               FROM archive a LEFT JOIN message m ON m.id = a.message WHERE a.owner = ?1 AND a.pos >= ?2 ORDER BY a.pos LIMIT ?3";
+    let stanzas = all(connection, sql, [owner.0, first, limit], |row| {
+        Ok(stanza_of(blob(row, 0)?, row.get(1)?).ok())
+    })?;
+    // A damaged row must not hold up the other owners. It is reported when a query needs it.
+    Ok(stanzas.into_iter().collect())
 }
 
 fn retain(

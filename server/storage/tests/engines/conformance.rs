@@ -25,6 +25,7 @@ pub mod pubsub;
 pub mod pubsub_collections;
 pub mod pubsub_events;
 pub mod push;
+pub mod recent;
 pub mod reports;
 pub mod rooms;
 pub mod roster;
@@ -210,6 +211,7 @@ macro_rules! conformance {
             archive::tombstones_commit_with_their_retraction, archive::retention,
             archive::unknown_owners_are_left_out, archive::sent_rows, archive::concurrent_commits,
             archive::metadata_and_existence, search::hostile_text, search::peers_are_listed_once_with_their_newest_row,
+            recent::recent_stanzas_cover_both_periods, recent::incomplete_recent_stanzas_are_left_out,
             compact::searches_find_compact_rows, compact::compact_rows_count_with_their_unpacked_size,
             debts::debts_follow_the_watermark, debts::rows_bring_the_watermark_along, debts::a_row_without_a_watermark_keeps_the_earlier_one, debts::unarchived_debts, debts::watermark_never_falls,
             debts::messages_go_with_their_last_owner, debts::limits, debts::debts_among_sent_rows,

@@ -336,6 +336,7 @@ impl<'a> Owner<'a> {
         else {
             return;
         };
+        live.origin_ids.forget(self.id);
         let Values::Account(account) = &self.values else {
             return live.rooms.reload(&self.jid).await;
         };

@@ -277,6 +277,11 @@ impl State {
     }
 }
 
+/// Whether a resend mark only says that a client's session is new: it has neither failed to resume nor announced a resend.
+pub fn is_precaution(resend_mark: &messages::PossibleResend) -> bool {
+    resend_mark.by > BY_STREAMS && resend_mark.failed.is_empty()
+}
+
 /// Returns the resend mark for a peer message: the one that its sender has `reported`, or else a new one if the message itself was
 /// `repeated` after a failover.
 pub fn resend_mark_of(
