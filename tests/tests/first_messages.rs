@@ -12,8 +12,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Each comparison with the stored messages includes this read.
 const READS: &str = "query LIKE 'SELECT at, key FROM resend_key %'";
-/// The background read, which returns a row for each account.
-const PREPARATION: &str = "query LIKE 'WITH recent AS %'";
+/// The read of heads, with which the preparation of an account ends. It returns a row for each account.
+const HEADS: &str = "query LIKE 'WITH h AS %'";
 
 /// Adds up a column of `pg_stat_statements`.
 fn sum(database: &Postgres, column: &str, statements: &str) -> Result<u32> {
@@ -42,7 +42,7 @@ async fn first_login(server: &Server, database: &Postgres, user: &str) -> Result
     let client = login(server, user).await?;
 
     let began = Instant::now();
-    while sum(database, "rows", PREPARATION)? == 0 {
+    while sum(database, "rows", HEADS)? == 0 {
         ensure!(began.elapsed() < TIMEOUT, "{user} is not prepared");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -74,13 +74,12 @@ async fn only_a_resend_is_compared_with_the_archive() -> Result<()> {
     server.kill();
     tokio::task::block_in_place(|| server.run())?;
 
-    // The server reads one batch after the other, so it has finished with anna once it has read bert.
     let mut anna = first_login(&server, &database, "anna").await?;
     let _bert = first_login(&server, &database, "bert").await?;
     for id in ["first-session", "second-session"] {
         reset(&database)?;
         write(&server, &mut anna, id).await?;
-        let reads = sum(&database, "calls", READS)?;
+        let reads = sum(&database, "calls", READS)? + sum(&database, "calls", HEADS)?;
         ensure!(reads == 0, "{reads} reads for {id}");
 
         anna.cut();

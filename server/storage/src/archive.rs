@@ -417,6 +417,9 @@ pub trait Archive: Sync {
     /// `Failed(Unavailable)`.
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError>;
 
+    /// Reads now what the first commit for each of these owners would have to read. If that fails, the commit does it.
+    async fn archive_prepare_commits(&self, _owners: &[AccountId]) {}
+
     /// Resolves a commit of unknown outcome. Returns its rows' positions, or `None` if it was not and never will be stored (retry
     /// or reject it). After `Unavailable`, call again later. The outcome is kept until it has been returned once.
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error>;

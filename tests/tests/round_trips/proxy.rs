@@ -18,8 +18,12 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 /// The beginnings of statements that are background work although they name accounts: the periodic write of watermarks, and the
-/// read of origin-ids.
-const BACKGROUND: [&str; 2] = ["WITH o AS (UPDATE archive_owner", "WITH recent AS"];
+/// reads of origin-ids and heads. `first_messages.rs` checks that no message waits for those reads.
+const BACKGROUND: [&str; 3] = [
+    "WITH o AS (UPDATE archive_owner",
+    "WITH recent AS",
+    "WITH h AS",
+];
 /// Part of a join, although it names no account.
 const NICKNAME_CHECK: &str = "name_key = ANY";
 

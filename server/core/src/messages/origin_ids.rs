@@ -215,7 +215,8 @@ impl OriginIds {
         state.owners.retain(|_, owner| !is_selected(&owner.bare));
     }
 
-    /// Reads the owners that are prepared, for as long as the server runs. `writer` must be the one that has these hashes.
+    /// Reads the owners that are prepared, and has the storage prepare their first commits, for as long as the server runs.
+    /// `writer` must be the one that has these hashes.
     pub async fn run(self: Arc<Self>, storage: Arc<dyn Storage>, writer: Writer) {
         let mut swept_at = Instant::now();
         loop {
@@ -236,7 +237,9 @@ impl OriginIds {
                 tracing::debug!(%error, "cannot read the origin-ids of recent messages");
                 owners.iter().for_each(|owner| self.forget(*owner));
                 tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
             }
+            storage.archive_prepare_commits(&owners).await;
         }
     }
 

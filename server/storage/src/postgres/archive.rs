@@ -74,6 +74,10 @@ impl Archive for Postgres {
         Ok(positions)
     }
 
+    async fn archive_prepare_commits(&self, owners: &[AccountId]) {
+        self.writer.preload(owners).await;
+    }
+
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
         self.writer.resolve(unknown)
     }

@@ -69,6 +69,12 @@ enum Request {
         owner: AccountId,
         done: oneshot::Sender<()>,
     },
+    /// Caches the heads of owners that will probably get rows.
+    Preload {
+        owners: Vec<AccountId>,
+        deadline: Instant,
+        done: oneshot::Sender<()>,
+    },
     Claim {
         answer: oneshot::Sender<Result<(), Error>>,
     },
@@ -128,6 +134,14 @@ impl Task {
             match request {
                 Request::Forget { owner, done } => {
                     self.heads.forget(owner);
+                    let _nobody_waits = done.send(());
+                }
+                Request::Preload {
+                    owners,
+                    deadline,
+                    done,
+                } => {
+                    self.preload(owners, deadline).await;
                     let _nobody_waits = done.send(());
                 }
                 Request::Claim { answer } => drop(answer.send(self.claim().await)),
@@ -424,6 +438,32 @@ impl Task {
         }
         self.claimed = true;
         Ok(())
+    }
+
+    /// Loads the heads that are not cached. Another member may have become an owner's home meanwhile; its head is then dropped by
+    /// the claim that precedes this member's next row for it.
+    async fn preload(&mut self, owners: Vec<AccountId>, deadline: Instant) {
+        if !self.claimed || self.unresolved.is_some() {
+            return;
+        }
+        let uncached = owners
+            .into_iter()
+            .filter(|owner| !self.heads.contains(*owner));
+        let uncached: Vec<i64> = uncached.map(|owner| owner.0).collect();
+        if uncached.is_empty() {
+            return;
+        }
+        let Some(connection) = &mut self.connection else {
+            return;
+        };
+
+        let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
+        let loading = Box::pin(load_heads(connection, &mut self.heads, uncached, true));
+        let loaded = self.primary_watch.await_response(deadline, loading).await;
+        // After any other outcome, the connection may be broken, or still busy with the statement.
+        if !matches!(loaded, Ok(Ok(()) | Err(Error::Other(_)))) {
+            self.disconnect();
+        }
     }
 
     /// Assigns positions to a batch's rows, and ids to its messages. Loads the owners that are not cached.

@@ -126,7 +126,8 @@ pub(super) async fn load_heads(
     if !outdated.is_empty() {
         sqlx::query(
             "UPDATE archive_owner o SET acked_up_to = u.acked
-             FROM unnest((SELECT $1::bigint[]), $2::bigint[]) u (owner, acked) WHERE o.owner = u.owner",
+             FROM unnest((SELECT $1::bigint[]), $2::bigint[]) u (owner, acked)
+             WHERE o.owner = u.owner AND o.acked_up_to < u.acked",
         )
         .bind(outdated)
         .bind(watermarks)

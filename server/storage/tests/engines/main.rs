@@ -9,6 +9,7 @@ mod copies;
 mod deletion;
 mod failover;
 mod failures;
+mod heads;
 mod hook_queue;
 mod members;
 mod outbox;

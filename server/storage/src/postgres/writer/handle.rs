@@ -27,6 +27,8 @@ use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown}
 
 /// The maximum number of queued batches.
 const QUEUE_COMMITS_MAX: usize = 1024;
+/// The heads that one statement loads ahead of their commits. Other commits wait for that statement.
+const PRELOAD_OWNERS: usize = 8;
 
 /// The handle through which the engine sends requests to the writer task. It shares `outcomes`, `connected`, `taken_by`, `problem`
 /// and `waiting` with the task.
@@ -141,6 +143,21 @@ impl Writer {
         answered
             .await
             .map_err(|_| Error::Unavailable("database is closed".into()))
+    }
+
+    /// Makes the task cache the heads of these owners, in short steps between the commits.
+    pub(crate) async fn preload(&self, owners: &[AccountId]) {
+        for owners in owners.chunks(PRELOAD_OWNERS) {
+            let (done, answered) = oneshot::channel();
+            let request = Request::Preload {
+                owners: owners.to_vec(),
+                deadline: Instant::now() + self.deadline,
+                done,
+            };
+            if self.send(request).is_err() || answered.await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Claims the database: takes the writer's lock, which the task then keeps even while idle.

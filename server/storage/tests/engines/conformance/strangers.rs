@@ -472,6 +472,8 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
     coverage.check("archive_recent_sent", sent.await.unwrap().rows.is_empty());
     let keys = s.archive_resend_keys(eve, 9, Timestamp(0)).await.unwrap();
     coverage.check("archive_resend_keys", keys.is_empty());
+    s.archive_prepare_commits(&[eve]).await;
+    coverage.check("archive_prepare_commits", true);
     let read = s.archive_recent_stanzas(&[eve], recent::RANGE).await;
     coverage.check("archive_recent_stanzas", read.unwrap()[&eve].is_empty());
 }
