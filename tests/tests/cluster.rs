@@ -13,6 +13,7 @@ mod commands;
 mod copies;
 mod degraded;
 mod domains;
+mod failover_reads;
 mod forwarded;
 mod gaps;
 mod homes;

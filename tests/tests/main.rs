@@ -60,6 +60,7 @@ mod sources;
 mod spam;
 mod spreadsheets;
 mod start;
+mod statement_counts;
 mod stop;
 mod talk;
 mod temporary_errors;

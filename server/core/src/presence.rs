@@ -17,6 +17,7 @@ mod inbound;
 mod invited;
 mod last_activity;
 mod lost_requests;
+mod preload;
 mod privacy;
 mod recent;
 mod records;

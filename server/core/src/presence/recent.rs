@@ -17,6 +17,7 @@ use eider_xmpp::jid::Jid;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::preload::ACCOUNTS_AT_ONCE;
 use super::{Presence, unavailable_of};
 use crate::peers::messages;
 use crate::sessions::SessionHandle;
@@ -85,6 +86,14 @@ impl Presence {
         let mut changes = self.recent.0.lock().by_session.clone();
         changes.retain(|_, (_, at, _)| at.elapsed() < RETENTION);
         let peers = &self.sessions.peers;
+        let accounts: Vec<_> = changes
+            .iter()
+            .map(|(jid, (id, ..))| (jid.bare(), *id))
+            .collect();
+        for batch in accounts.chunks(ACCOUNTS_AT_ONCE) {
+            self.preload(batch.to_vec()).await;
+        }
+
         for (jid, (account, _, privacy)) in changes {
             let own = self.load_account_retrying(&jid.bare()).await;
             // The account may have been removed, and its name registered again.

@@ -30,13 +30,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::broadcast::probe;
+use super::preload::ACCOUNTS_AT_ONCE;
 use super::{Presence, send_as_copy, unavailable_of};
 use crate::sessions::SessionHandle;
 
 /// The pause after lost domains have caused a scan of all sessions. Domains that are lost meanwhile share the next scan.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);
-/// The number of sessions after which a scan yields.
-const SESSIONS_AT_ONCE: usize = 256;
 /// The interval between stanzas, shared by all outages, because a thousand servers may return at once.
 const STANZA_INTERVAL: Duration = Duration::from_millis(2);
 /// The most domains that wait to be resynchronised.
@@ -176,8 +175,15 @@ impl Presence {
     ) {
         let config = self.config.borrow().clone();
         for (number, session) in sessions.iter().enumerate() {
-            if number % SESSIONS_AT_ONCE == SESSIONS_AT_ONCE - 1 {
+            if number.is_multiple_of(ACCOUNTS_AT_ONCE) {
                 tokio::task::yield_now().await;
+                let mut available = Vec::new();
+                for next in sessions[number..].iter().take(ACCOUNTS_AT_ONCE) {
+                    if let (Some(id), Some(_)) = (next.account, next.priority()) {
+                        available.push((next.bare.clone(), id));
+                    }
+                }
+                self.preload(available).await;
             }
             // An unavailable session exchanges no presence with its contacts, so only its directed presence counts.
             let own = match session.priority() {

@@ -1,0 +1,34 @@
+//! Reads many accounts and rosters together, for the scans after a failover. No roster is cached then.
+
+use std::collections::HashMap;
+
+use eider_storage::AccountId;
+use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
+
+use super::Presence;
+
+/// The accounts in one statement.
+pub(super) const ACCOUNTS_AT_ONCE: usize = 64;
+
+impl Presence {
+    /// Caches accounts and their rosters. Errors are left to the caller's own read of each account, which then follows.
+    pub(super) fn preload(&self, accounts: Vec<(BareJid, AccountId)>) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut by_host = HashMap::<String, Vec<BareJid>>::new();
+            let mut with_roster = Vec::new();
+            for (account, id) in accounts {
+                if self.has_rosters(&account) {
+                    with_roster.push(id);
+                }
+                let host = account.domain().to_owned();
+                by_host.entry(host).or_default().push(account);
+            }
+
+            for (host, accounts) in &by_host {
+                let _ = self.cache.preload(host, accounts).await;
+            }
+            let _ = self.rosters.preload(&with_roster).await;
+        })
+    }
+}
