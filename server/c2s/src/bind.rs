@@ -293,7 +293,7 @@ impl Binding {
         let identity = authenticated.identity.clone();
         let account = authenticated.login.as_ref().map(|login| login.id);
         if let Some(login) = &authenticated.login {
-            eider_core::account::last_login::note(&parts.storage, login);
+            parts.last_logins.note(login);
         }
 
         let watermark = authenticated

@@ -73,6 +73,7 @@ pub struct SessionParts {
     /// Handles presence, for example when a session ends.
     pub presence: Arc<Presence>,
     pub storage: Arc<dyn Storage>,
+    pub last_logins: eider_core::account::last_login::LastLogins,
     /// Makes the ids of archived messages.
     pub stanza_ids: Arc<eider_core::messages::stanza_ids::StanzaIds>,
     /// Saves sessions for the next start or the next home.

@@ -23,6 +23,7 @@ use eider_c2s::ticks::Ticks;
 use eider_config::ConfigWatch;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::changes::AccountChanges;
+use eider_core::account::last_login::LastLogins;
 use eider_core::account::sourced::admins;
 use eider_core::hooks::Hooks;
 use eider_core::messages::delivery::LocalDelivery;
@@ -397,6 +398,7 @@ async fn build_services(
         catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, cache.clone())),
         stanza_ids,
         saver: Saver::start(storage.clone()),
+        last_logins: LastLogins::start(storage.clone()),
         storage,
         writer,
         policy: deps.policy.clone(),

@@ -152,6 +152,15 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
+    /// Records a login of each account. On PostgreSQL, it is one statement unless some of them are locked or gone.
+    async fn account_set_last_logins(&self, ids: &[AccountId], at: Timestamp) -> Result<(), Error> {
+        let update = StatusUpdate::LastLogin(at);
+        for id in ids {
+            self.account_update(*id, &update, &[]).await?;
+        }
+        Ok(())
+    }
+
     /// Removes the account with its roster, archive, debts, preferences, PEP nodes and saved sessions. Returns false if it does not
     /// exist. The archive is deleted last, in steps; [`crate::Maintenance::sweep`] finishes an interrupted deletion.
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;

@@ -234,6 +234,24 @@ impl Accounts for Postgres {
         Ok(changed.is_some())
     }
 
+    async fn account_set_last_logins(&self, ids: &[AccountId], at: Timestamp) -> Result<(), Error> {
+        // Waiting for one row while others are locked could deadlock, so a locked row gets a statement of its own.
+        let sql = "UPDATE account SET last_login = $1 WHERE id = ANY (ARRAY
+                   (SELECT id FROM account WHERE id = ANY ($2) FOR NO KEY UPDATE SKIP LOCKED)) RETURNING id";
+        let mut left: Vec<i64> = ids.iter().map(|id| id.0).collect();
+        let statement = sqlx::query(sql).bind(at.0).bind(left.clone());
+        for row in &self.write(statement).await? {
+            let written: i64 = get(row, 0)?;
+            left.retain(|id| *id != written);
+        }
+
+        let update = StatusUpdate::LastLogin(at);
+        for id in left {
+            self.account_update(AccountId(id), &update, &[]).await?;
+        }
+        Ok(())
+    }
+
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
         let mut pooled = self.begin().await?;
         let result = remove(&mut pooled, id).await;

@@ -317,6 +317,12 @@ async fn account_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
     let update = eider_storage::StatusUpdate::LastLogin(at_second(9));
     let updated = s.account_update(eve, &update, &[]).await;
     coverage.check("account_update", updated.unwrap());
+    let accounts = [AccountId(eve.0 + 99), eve];
+    let recorded = s.account_set_last_logins(&accounts, at_second(10)).await;
+    recorded.unwrap();
+    let login = s.account_by_id(eve).await.unwrap().unwrap();
+    let is_recorded = login.status.last_login == Some(at_second(10));
+    coverage.check("account_set_last_logins", is_recorded);
     let last = LastActivity {
         at: at_second(9),
         status: "eve".into(),
