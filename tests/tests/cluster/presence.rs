@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::homes::{pin, resume_session, until_cut, users_at};
 use super::{authenticated, log_in};
+use crate::statement_counts::StatementCounts;
 
 /// Logs in a new account at each of two different members, which is also its home.
 async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Client; 2]> {
@@ -47,6 +48,33 @@ async fn subscribe(viewer: &mut Client, contact: &mut Client) -> Result<()> {
         .await?;
     contact.send(approval.as_bytes()).await?;
     contact.barrier().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_contacts_home_reads_the_viewers_account_only_if_it_blocks_somebody() -> Result<()> {
+    let counts = StatementCounts::start()?;
+    let cluster = Cluster::start_on(counts.database.clone(), 2, "")?;
+    let [mut viewer, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    subscribe(&mut viewer, &mut contact).await?;
+
+    let mut reads = Vec::new();
+    // Each change drops the viewer's account from the caches of both members. The first round fills the other caches.
+    for change in ["unblock", "block", "unblock"] {
+        let request = format!(
+            "<{change} xmlns='urn:xmpp:blocking'><item jid='nurse@elsewhere.invalid'/></{change}>"
+        );
+        viewer.ask("set", change, &request).await?;
+        viewer.send(b"<presence type='unavailable'/>").await?;
+        viewer.barrier().await?;
+
+        counts.reset()?;
+        viewer.send(b"<presence/>").await?;
+        let from = Some(contact.jid.as_str());
+        viewer.until(|node| node.attr("from") == from).await?;
+        reads.push(counts.calls("a.device_passwords, a.privacy_lists")?);
+    }
+    ensure!(reads[1..] == [1, 0], "{reads:?} reads of accounts");
+    Ok(())
 }
 
 /// The next home learns from the session record that it must send unavailable presence for a lost session. Without the record, a

@@ -183,7 +183,7 @@ protocol::messages! {
         viewer: SessionDescriptor,
         contact: BareJid,
         /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always. With 3, each available
-        /// resource is shown as unavailable instead.
+        /// resource is shown as unavailable instead. 4 is like 0, for a viewer whose account refuses nobody.
         before: u8,
     } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().without_timeout() };
 

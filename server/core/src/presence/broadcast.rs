@@ -66,6 +66,10 @@ impl Prelude {
     }
 }
 
+/// Sent instead of the number of [`Prelude::Nothing`] if the viewer's account refuses nobody, so that the contact's home need not
+/// read it. Version 0.4.0 decodes this as `Nothing` too, and reads the account.
+pub(super) const NOTHING_WITHOUT_RULES: u8 = 4;
+
 fn show_unavailable(from: &Jid, viewer: &SessionHandle) {
     let presence = unavailable_of(from);
     send_as_answer(viewer, presence.rewrite().to(viewer.full.clone()).build());
@@ -236,6 +240,7 @@ impl Presence {
                     slot,
                     &contact.jid,
                     viewer,
+                    own,
                     Prelude::Nothing,
                 )),
             }
@@ -261,7 +266,9 @@ impl Presence {
         match self.sessions.peers.enter(&contact.to_jid()) {
             Ok(_guard) if self.try_show_contact(contact, viewer, own, prelude) => {}
             Ok(_guard) => self.load_and_show(contact, viewer, own, prelude).await,
-            Err(slot) => handled([self.show_cross_member(slot, contact, viewer, prelude)]).await,
+            Err(slot) => {
+                handled([self.show_cross_member(slot, contact, viewer, own, prelude)]).await
+            }
         }
     }
 
@@ -271,12 +278,18 @@ impl Presence {
         slot: Slot,
         contact: &BareJid,
         viewer: &Arc<SessionHandle>,
+        own: &AccountData,
         prelude: Prelude,
     ) -> Answer {
+        let has_rules = own.cache.as_ref().is_none_or(|cached| cached.has_rules());
+        let before = match prelude {
+            Prelude::Nothing if !has_rules => NOTHING_WITHOUT_RULES,
+            _ => prelude as u8,
+        };
         let show = messages::Show {
             viewer: self.sessions.describe(viewer),
             contact: contact.clone(),
-            before: prelude as u8,
+            before,
         };
         self.sessions.peers.ask(slot, &show)
     }
@@ -606,5 +619,6 @@ mod tests {
             assert_eq!(prelude as u8, number);
             assert!(Prelude::from_number(number) == prelude);
         }
+        assert!(Prelude::from_number(NOTHING_WITHOUT_RULES) == Prelude::Nothing);
     }
 }

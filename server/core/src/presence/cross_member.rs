@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
-use super::broadcast::Prelude;
+use super::broadcast::{NOTHING_WITHOUT_RULES, Prelude};
 use super::{AccountData, Presence};
 use crate::peers::payload::SenderEffects;
 use crate::peers::{Answer, PeerMessage};
@@ -40,10 +40,11 @@ impl Presence {
         contact: &BareJid,
         prelude: u8,
     ) {
+        let may_have_rules = prelude != NOTHING_WITHOUT_RULES;
         let prelude = Prelude::from_number(prelude);
         // The viewer's contacts do not matter here.
         let mut own = AccountData::default();
-        if !self.sessions.of(contact.as_str()).is_empty() {
+        if may_have_rules && !self.sessions.of(contact.as_str()).is_empty() {
             match self.cache.load(&viewer.bare).await {
                 Ok(known) => own.cache = known,
                 Err(_) => return self.defer_account(contact.as_str()),
