@@ -12,6 +12,7 @@ mod binding;
 mod commands;
 mod copies;
 mod degraded;
+mod departures;
 mod domains;
 mod failover_reads;
 mod forwarded;

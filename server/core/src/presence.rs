@@ -45,7 +45,7 @@ use eider_xmpp::stanza::{Child, Fragment, PresenceType, Stanza};
 pub use extensions::{
     InvitableRoom, PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence,
 };
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use last_activity::LastActivities;
 use recent::Recent;
 use records::Records;
@@ -64,6 +64,9 @@ use crate::roster::subscription::Request;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
+
+/// How many of its rooms an unavailable session leaves concurrently.
+const ROOMS_LEFT_AT_ONCE: usize = 16;
 
 /// Handles presence and subscription stanzas, and notifies rooms and [`PresenceWatcher`]s of changes.
 pub struct Presence {
@@ -447,14 +450,25 @@ impl Presence {
             self.send_to_own_resources(from, stanza);
             self.broadcast(&own, &from.privacy, stanza, None).await;
         }
+        let mut rooms = Vec::new();
         for to in from.take_directed() {
             // Recipients of directed presence are notified too, unless the broadcast has covered them or they are blocked. A room
             // is notified even if it is blocked, so that the session leaves it.
             let got_broadcast =
                 was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
-            if !got_broadcast && (!own.blocks(&to) || self.is_room(&to)) {
+            if !got_broadcast && self.is_room(&to) {
+                rooms.push(to);
+            } else if !got_broadcast && !own.blocks(&to) {
                 self.deliver(&to, stanza).await;
             }
+        }
+        // A room answers only when it has stored its occupants, and rooms that do so together share a statement.
+        for batch in rooms.chunks(ROOMS_LEFT_AT_ONCE) {
+            let mut leaving = Vec::new();
+            for room in batch {
+                leaving.push(Box::pin(self.deliver(room, stanza)));
+            }
+            join_all(leaving).await;
         }
         for watcher in self.watchers() {
             watcher.unavailable(from);
