@@ -34,6 +34,7 @@ mod import_batches;
 mod import_command;
 mod invitations;
 mod load_figures;
+mod login_reads;
 mod loss;
 mod mechanisms;
 mod memory;

@@ -265,6 +265,8 @@ struct Binding {
     identity: Identity,
     /// The credentials of the login, for checking whether they were revoked since.
     login_basis: LoginBasis,
+    /// The account as the login has read it, until it is passed to the account cache.
+    login: Option<eider_storage::LoginRecord>,
     watermark: Acknowledged,
     /// `None` for an anonymous login.
     account: Option<eider_storage::AccountId>,
@@ -303,6 +305,7 @@ impl Binding {
             .unwrap_or_default();
         let tls = (authenticated.tls.version, authenticated.tls.suite);
         let login_basis = std::mem::take(&mut authenticated.login_basis);
+        let login = authenticated.login.take();
         let transfer = authenticated.moved_session.take();
         let inline = authenticated.inline.take();
         let stream = Some(client_stream(authenticated));
@@ -317,6 +320,7 @@ impl Binding {
             parts,
             identity,
             login_basis,
+            login,
             watermark,
             account,
             stream,
@@ -457,7 +461,7 @@ impl Binding {
     /// Chooses the resource for a bind request, applies `login.resource_conflict`, and registers the session.
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
         Pause::Bind.sleep().await;
-        self.refresh_watermark().await;
+        self.prepare_account().await;
 
         let requested = bind
             .child_text("resource", ns::BIND)

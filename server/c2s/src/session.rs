@@ -68,6 +68,7 @@ pub struct SessionParts {
     pub config: ConfigWatch,
     pub router: Arc<Router>,
     pub sessions: Arc<Sessions>,
+    pub accounts: Arc<eider_core::account::cache::AccountCache>,
     /// The sessions that can be resumed, by id.
     pub resumables: Arc<Resumables>,
     /// Handles presence, for example when a session ends.

@@ -390,6 +390,7 @@ async fn build_services(
     }));
     let parts = Arc::new(SessionParts {
         ticks: Ticks::default(),
+        accounts: cache.clone(),
         config,
         router,
         sessions,

@@ -103,7 +103,7 @@ impl Binding {
             .account
             .with_resource(tagged.as_deref().unwrap_or(&id));
         let full = full.map_err(|_| StanzaError::new(StanzaCondition::BadRequest))?;
-        self.refresh_watermark().await;
+        self.prepare_account().await;
         let handle = self.register_session(full, config).await?;
         handle.set_carbons(request.carbons && host.has(Feature::Carbons));
         if self.account.is_some() && host.has(Feature::Archive) {

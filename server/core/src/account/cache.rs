@@ -259,6 +259,8 @@ pub struct AccountCache {
     config: ConfigWatch,
     cache: Cache<BareJid, MaybeAccount>,
     version: AtomicU64,
+    /// When any account was last invalidated. It is set before the entry is removed.
+    invalidated_at: Mutex<Instant>,
     peers: Peers,
     /// The accounts that may have push registrations, whether they are cached or not.
     pub registered: Registered,
@@ -279,6 +281,7 @@ impl AccountCache {
             config,
             cache: Cache::new(entries),
             version: AtomicU64::new(0),
+            invalidated_at: Mutex::new(Instant::now()),
             peers,
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
@@ -330,6 +333,21 @@ impl AccountCache {
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
         let _ = guard.insert(loaded.clone());
         Ok(loaded)
+    }
+
+    /// Caches the record that a login has read after `read_after`, unless any account has changed since then.
+    pub async fn adopt(&self, account: &BareJid, record: LoginRecord, read_after: Instant) {
+        let Some(Err(guard)) = self.cache.get_value_or_guard_async(account).now_or_never() else {
+            return;
+        };
+        // A later invalidation cancels the guard.
+        if *self.invalidated_at.lock() >= read_after {
+            return;
+        }
+
+        if let Ok(loaded) = self.complete(account, Some(record)).await {
+            let _ = guard.insert(loaded);
+        }
     }
 
     /// Loads those of a host's accounts that are not cached, with one statement for all.
@@ -476,6 +494,7 @@ impl AccountCache {
 
     /// Invalidates an account on this member only, for example because another member reported a change.
     pub fn forget_locally(&self, account: &str) {
+        self.note_invalidation();
         self.cache.remove(account);
         self.version.fetch_add(1, Ordering::Release);
         // The change may have been a new push registration.
@@ -484,6 +503,7 @@ impl AccountCache {
 
     /// Invalidates all accounts on this member for which `is_stale` returns true.
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
+        self.note_invalidation();
         self.cache.retain(|account, _| !is_stale(account.as_str()));
         // Changes may have been missed, so the set of accounts with push must be read again too.
         self.registered.invalidate();
@@ -491,9 +511,15 @@ impl AccountCache {
 
     /// Invalidates the cached accounts on this member for which `is_stale` returns true.
     pub(crate) fn forget_matching(&self, is_stale: impl Fn(&CachedAccount) -> bool) {
+        self.note_invalidation();
         self.cache
             .retain(|_, known| !known.as_deref().is_some_and(&is_stale));
         self.version.fetch_add(1, Ordering::Release);
+    }
+
+    fn note_invalidation(&self) {
+        let mut invalidated_at = self.invalidated_at.lock();
+        *invalidated_at = Instant::now();
     }
 
     pub fn measure(&self, metrics: &Metrics) {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use eider_storage::{AccountId, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
+use tokio::time::Instant;
 
 use super::device_password::has_device_password;
 use super::{KnownClient, is_same_password, password_fingerprint};
@@ -45,6 +46,8 @@ impl Revocations {
 pub struct LoginBasis {
     /// The revocation count before the account was read.
     revocations: u64,
+    /// A time before the account was read.
+    pub read_after: Option<Instant>,
     /// The account and the fingerprint of its password; `None` for anonymous users.
     account: Option<(AccountId, i64)>,
     /// The record of a SASL2 client.
@@ -58,6 +61,7 @@ impl LoginBasis {
     pub fn before(revocations: &Revocations) -> LoginBasis {
         LoginBasis {
             revocations: revocations.count(),
+            read_after: Some(Instant::now()),
             account: None,
             client: None,
             device_password: None,
