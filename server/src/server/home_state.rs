@@ -6,11 +6,15 @@ use std::sync::Arc;
 use eider_base::metrics::Metrics;
 use eider_core::peers::messages;
 use eider_core::sessions::Sessions;
-use eider_net::access::overload::{AskHome, HomeState};
+use eider_net::access::overload::{AskHome, HomeState, is_resumption_likely};
 
 pub fn local(sessions: &Sessions, metrics: &Metrics, account: &str) -> HomeState {
+    let own = sessions.of(account);
     HomeState {
-        has_session: !sessions.of(account).is_empty(),
+        has_session: !own.is_empty(),
+        expects_resumption: own
+            .iter()
+            .any(|session| is_resumption_likely(session.since, session.has_stream())),
         catching_up: metrics.sessions_catching_up.get(),
     }
 }

@@ -8,6 +8,7 @@ mod cpu;
 mod line;
 mod pace;
 
+use std::pin::pin;
 use std::time::{Duration, SystemTime};
 
 use eider_base::clock;
@@ -15,7 +16,7 @@ use eider_base::metrics::{Counted, Level, Metrics};
 use eider_storage::PoolState;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::cpu::Cpu;
 use self::line::{Line, SHORT_LINE_MAX};
@@ -31,10 +32,16 @@ pub const QUEUE_DELAY_MAX: Duration = Duration::from_millis(200);
 const WAIT_MAX: Duration = Duration::from_secs(8);
 /// Additional logins are refused at once.
 const WAITING_MAX: usize = 2_000;
+/// A line of resumptions moves fast, whereas a refused client pauses for longer each time. So they wait longer, and in greater
+/// numbers. The default `login.deadline_seconds` leaves time to finish.
+const RESUMPTION_WAIT_MAX: Duration = Duration::from_secs(20);
+const RESUMPTIONS_WAITING_MAX: usize = 10_000;
 /// With this many waiting statements for each connection, a pool hardly ever runs idle.
 const SATURATED_TURNS: u32 = 3;
 /// The statements in the login pool of a client with contacts and rooms.
 const STATEMENTS_PER_LOGIN: u32 = 14;
+/// The same for a client that resumes: the account and the client's record, or the account at two members.
+const STATEMENTS_PER_RESUMPTION: u32 = 2;
 /// A pool whose turns take this many times longer than the login pool's is full of searches, not of logins.
 const SLOW_SEARCH_FACTOR: u32 = 16;
 /// For this long, a session's requests count as part of its login.
@@ -51,8 +58,17 @@ const ARCHIVE_WEIGHT_MAX: u32 = 4;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct HomeState {
     pub has_session: bool,
+    /// Whether a session [probably resumes](is_resumption_likely). Version 0.4.0 does not report this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expects_resumption: bool,
     /// All of the home's sessions that are catching up.
     pub catching_up: i64,
+}
+
+/// Whether the next login to a session's account probably resumes it. The client of a young session may have given up halfway
+/// through its login, and would then start over.
+pub fn is_resumption_likely(bound_at: SystemTime, is_connected: bool) -> bool {
+    !is_connected && clock::now() > bound_at + CATCH_UP_TIME
 }
 
 /// Takes an account. It must not use the database.
@@ -114,9 +130,13 @@ pub struct LoginQueue {
     ask_home: AskHome,
     waiting_for_home: Level,
     new: Line,
-    /// Logins to accounts that have a session, which they probably resume or replace. They go first.
+    /// Logins to accounts that have a session, which they may resume or replace. They go before new ones.
     returning: Line,
     pace: parking_lot::Mutex<Pace>,
+    /// Logins to accounts whose session waits for its client. They go before all others.
+    resuming: Line,
+    /// Separate, so that a wave of cheap resumptions does not let in as many full logins afterwards.
+    resumption_pace: parking_lot::Mutex<Pace>,
     /// Limited by `limits.connections_before_login`.
     before_tls: Line,
     cpu: Cpu,
@@ -132,6 +152,8 @@ impl LoginQueue {
             new: Line::new(WAITING_MAX),
             returning: Line::new(WAITING_MAX),
             pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
+            resuming: Line::new(RESUMPTIONS_WAITING_MAX),
+            resumption_pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
             before_tls: Line::new(usize::MAX),
             cpu: Cpu::default(),
         }
@@ -143,11 +165,32 @@ impl LoginQueue {
             return true;
         }
 
-        let waiting = self.before_tls.pass(|| {
-            let is_held = self.holds_handshakes();
-            self.pace.lock().try_handshake(is_held, Instant::now())
-        });
-        timeout(WAIT_MAX, waiting).await.unwrap_or(false)
+        let mut waiting = pin!(self.before_tls.pass(|| self.try_handshake()));
+        match timeout(WAIT_MAX, &mut waiting).await {
+            Ok(has_passed) => has_passed,
+            // Then this client probably resumes too.
+            Err(_) if self.are_most_resuming() => {
+                let rest = RESUMPTION_WAIT_MAX - WAIT_MAX;
+                timeout(rest, waiting).await.unwrap_or(false)
+            }
+            Err(_) => false,
+        }
+    }
+
+    fn try_handshake(&self) -> bool {
+        let now = Instant::now();
+        let is_held = self.holds_handshakes();
+        let resumption_rate = self.resumption_pace.lock().recent_rate(now);
+        self.pace
+            .lock()
+            .try_handshake(is_held, resumption_rate, now)
+    }
+
+    /// Whether more of the recently admitted logins were resumptions than not.
+    fn are_most_resuming(&self) -> bool {
+        let now = Instant::now();
+        let resumption_rate = self.resumption_pace.lock().recent_rate(now);
+        resumption_rate > self.pace.lock().recent_rate(now)
     }
 
     /// A crowd makes ten or more attempts for each admitted login. With CPU time to spare, all get their handshake, because only
@@ -175,19 +218,28 @@ impl LoginQueue {
 
     /// Waits until a login may begin. Returns false if it must be refused.
     pub async fn wait(&self, account: &str, pools: &(dyn Fn() -> Vec<PoolState> + Sync)) -> bool {
-        let waiting = async {
-            let Some(home) = self.wait_for_home(account, &pools()).await else {
-                return false;
-            };
-            if home.has_session {
-                self.returning.pass(|| self.try_admit(&pools())).await
-            } else {
-                self.new
-                    .pass(|| self.returning.is_empty() && self.try_admit(&pools()))
-                    .await
-            }
+        let began = Instant::now();
+        let Ok(Some(home)) = timeout(WAIT_MAX, self.wait_for_home(account, &pools())).await else {
+            return false;
         };
-        timeout(WAIT_MAX, waiting).await.unwrap_or(false)
+
+        if home.expects_resumption {
+            let waiting = self.resuming.pass(|| self.try_admit_resumption(&pools()));
+            let deadline = began + RESUMPTION_WAIT_MAX;
+            return timeout_at(deadline, waiting).await.unwrap_or(false);
+        }
+
+        let line = if home.has_session {
+            &self.returning
+        } else {
+            &self.new
+        };
+        let waiting = line.pass(|| {
+            self.resuming.is_empty()
+                && (home.has_session || self.returning.is_empty())
+                && self.try_admit(&pools())
+        });
+        timeout_at(began + WAIT_MAX, waiting).await.unwrap_or(false)
     }
 
     /// Keeps the other members from overloading the slowest one. Returns `None` if too many logins wait here.
@@ -201,7 +253,12 @@ impl LoginQueue {
             if home.catching_up < i64::from(busy_from) {
                 return Some(home);
             }
-            if counted.is_none() && self.waiting() >= WAITING_MAX {
+            let waiting_max = if home.expects_resumption {
+                RESUMPTIONS_WAITING_MAX
+            } else {
+                WAITING_MAX
+            };
+            if counted.is_none() && self.waiting() >= waiting_max {
                 return None;
             }
 
@@ -212,10 +269,24 @@ impl LoginQueue {
 
     fn waiting(&self) -> usize {
         let for_home = usize::try_from(self.waiting_for_home.get()).unwrap_or(0);
-        for_home + self.new.len() + self.returning.len()
+        for_home + self.new.len() + self.returning.len() + self.resuming.len()
     }
 
     fn try_admit(&self, pools: &[PoolState]) -> bool {
+        self.try_admit_at(&self.pace, STATEMENTS_PER_LOGIN, pools)
+    }
+
+    fn try_admit_resumption(&self, pools: &[PoolState]) -> bool {
+        self.try_admit_at(&self.resumption_pace, STATEMENTS_PER_RESUMPTION, pools)
+    }
+
+    /// The pools and the sessions that catch up hold resumptions back too, because some fail and become full logins.
+    fn try_admit_at(
+        &self,
+        pace: &parking_lot::Mutex<Pace>,
+        statements: u32,
+        pools: &[PoolState],
+    ) -> bool {
         let Some(login) = login_pool(pools) else {
             return true;
         };
@@ -224,8 +295,8 @@ impl LoginQueue {
             return false;
         }
 
-        let safe_interval = login.turn_time * STATEMENTS_PER_LOGIN / login.connections_max.max(1);
-        self.pace.lock().try_admit(safe_interval, Instant::now())
+        let safe_interval = login.turn_time * statements / login.connections_max.max(1);
+        pace.lock().try_admit(safe_interval, Instant::now())
     }
 }
 
@@ -235,6 +306,7 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use futures_util::FutureExt as _;
+    use futures_util::future::join_all;
     use tokio::task::unconstrained;
 
     use super::*;
@@ -243,7 +315,8 @@ mod tests {
         LoginQueue::new(
             Box::new(|account| {
                 ready(HomeState {
-                    has_session: account == "online",
+                    has_session: matches!(account, "online" | "disconnected"),
+                    expects_resumption: account == "disconnected",
                     catching_up: if account == "at a busy home" { 100 } else { 0 },
                 })
                 .boxed()
@@ -312,6 +385,57 @@ mod tests {
         let mut new = queue.wait("new", &pools).boxed();
         assert_eq!((&mut new).now_or_never(), None);
         assert!(returning.await && new.await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_resumption_goes_before_all_other_logins() {
+        let queue = queue();
+        let waiting = AtomicU32::new(100);
+        let pools = || vec![pool("login", waiting.load(Ordering::Relaxed), 0)];
+        let mut resuming = queue.wait("disconnected", &pools).boxed();
+        assert_eq!((&mut resuming).now_or_never(), None);
+
+        waiting.store(0, Ordering::Relaxed);
+        for account in ["online", "new"] {
+            assert_eq!(queue.wait(account, &pools).now_or_never(), None);
+        }
+        assert!(resuming.await && queue.wait("new", &pools).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_crowd_that_resumes_is_admitted_whereas_one_that_logs_in_is_not() {
+        let admitted = async |account: &str| {
+            let queue = queue();
+            let pools = || vec![pool("login", 0, 8)];
+            let outcomes = join_all((0..4_000).map(|_| queue.wait(account, &pools))).await;
+            outcomes
+                .into_iter()
+                .filter(|has_passed| *has_passed)
+                .count()
+        };
+
+        assert_eq!(admitted("disconnected").await, 4_000);
+        assert!(admitted("online").await < 2_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn handshakes_wait_longer_while_clients_resume() {
+        for is_resuming in [false, true] {
+            let queue = queue();
+            queue.waiting_for_home.set(1_000);
+            queue.cpu.record_lag(Duration::from_secs(1), Instant::now());
+            let mut ahead = queue.before_tls.pass(|| false).boxed();
+            assert_eq!((&mut ahead).now_or_never(), None);
+            if is_resuming {
+                assert!(queue.try_admit_resumption(&[pool("login", 0, 0)]));
+            }
+
+            let mut handshake = queue.wait_for_handshake().boxed();
+            let early = timeout(WAIT_MAX + Duration::from_secs(1), &mut handshake).await;
+            assert_eq!(early.ok(), (!is_resuming).then_some(false));
+            drop(ahead);
+            assert!(!is_resuming || handshake.await);
+        }
     }
 
     #[tokio::test(start_paused = true)]

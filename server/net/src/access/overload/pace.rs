@@ -39,7 +39,7 @@ impl Pace {
         }
     }
 
-    fn recent_rate(&self, now: Instant) -> f64 {
+    pub fn recent_rate(&self, now: Instant) -> f64 {
         let elapsed = (now - self.admitted_at).as_secs_f64();
         self.per_second * (-elapsed / WINDOW).exp()
     }
@@ -67,14 +67,14 @@ impl Pace {
         true
     }
 
-    /// Counts the TLS handshake of a waiting connection if it is due.
-    pub fn try_handshake(&mut self, is_held: bool, now: Instant) -> bool {
+    /// Counts the TLS handshake of a waiting connection if it is due. Resumptions have a pace of their own, but need handshakes too.
+    pub fn try_handshake(&mut self, is_held: bool, resumption_rate: f64, now: Instant) -> bool {
         if now + SLACK < self.next_handshake_at {
             return false;
         }
 
         let rate = if is_held {
-            SPARE_HANDSHAKE_RATE + HEADROOM * self.recent_rate(now)
+            SPARE_HANDSHAKE_RATE + HEADROOM * (self.recent_rate(now) + resumption_rate)
         } else {
             RELEASE_RATE
         };
