@@ -16,6 +16,7 @@ mod joining;
 mod local_ca;
 mod lost_cluster;
 pub(crate) mod record;
+mod record_cache;
 mod removal;
 mod replacement;
 mod requests;
@@ -59,6 +60,7 @@ use self::commands::MemberCommands;
 use self::duties::{FORWARDED_CHANNEL, PEER_CHANNEL};
 use self::failed_logins::FAILED_LOGINS;
 use self::joining::join;
+use self::record_cache::RecordCache;
 use self::requests::{BOSH, COMMAND, MemberForwarder, OtherMembers, REGISTRATION, Registrations};
 use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::server::core::Core;
@@ -107,6 +109,7 @@ struct Member {
     listeners: Vec<String>,
     cluster_commands: Arc<MemberCommands>,
     pub store: Store,
+    record_cache: RecordCache,
     /// The earliest time at which the next client of a failed home may be disconnected.
     pub next_disconnect: Mutex<Instant>,
     pub redirects: Redirects,
@@ -257,6 +260,7 @@ async fn build_member(
         listeners,
         cluster_commands,
         store: joined.store.clone(),
+        record_cache: RecordCache::default(),
         next_disconnect: Mutex::new(Instant::now()),
         shed_connection: tokio::sync::Notify::new(),
         bosh: OnceCell::new(),

@@ -281,7 +281,7 @@ impl Member {
 /// name, this trait is not about the home of a slot.
 impl eider_cluster::KeeperDuties for Member {
     fn version(&self, member: MemberId) -> Version {
-        let details = record::of(&self.store, member).unwrap_or_default();
+        let details = record::cached(&self.store, &self.record_cache, member).unwrap_or_default();
         Version::parse(&details.version)
     }
 
@@ -329,12 +329,12 @@ impl eider_cluster::KeeperDuties for Member {
 /// starts serving them. `close` gives slots away, and returns those whose writes have finished within the time limit.
 impl Serving for Member {
     fn slot_readiness(&self, member: MemberId) -> SlotReadiness {
-        let Some(details) = record::of(&self.store, member) else {
+        let Some(details) = record::cached(&self.store, &self.record_cache, member) else {
             return SlotReadiness::Unknown;
         };
         // In a member's record, `spreads` is `cluster.spread`, `takes` means that it has run for `cluster.settle_seconds`, and
         // `unheard` lists the members that it cannot reach.
-        match details.part {
+        match &details.part {
             None => SlotReadiness::Unknown,
             Some(part) if !part.spreads => SlotReadiness::SpreadOff,
             // Members that cannot reach each other cannot deliver messages between their users.

@@ -25,11 +25,12 @@ use eider_storage::{Members, Timestamp};
 use eider_tls::TlsContext;
 use futures_util::FutureExt as _;
 use raft_store::ids::MemberId;
-use raft_store::{Expect, Store};
+use raft_store::{Expect, Store, Versioned};
 use tokio::sync::{OnceCell, watch};
 use tokio::time::{Instant, sleep};
 
 use super::Member;
+use super::record_cache::RecordCache;
 
 /// How often the certificates and the clock are checked.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
@@ -94,11 +95,24 @@ pub(super) fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
 
-/// A member's record, if its run is alive and its version publishes one.
-pub fn of(store: &Store, member: MemberId) -> Option<MemberDetails> {
+/// A member's encoded record, if its run is alive and its version publishes one.
+pub(super) fn stored(store: &Store, member: MemberId) -> Option<Versioned> {
     let (entry, _) = store.get(&key(member)).ok()?;
-    let entry = entry.filter(|entry| !entry.orphaned)?;
-    MemberDetails::decode(&entry.value)
+    entry.filter(|entry| !entry.orphaned)
+}
+
+/// The content of a member's record.
+pub fn of(store: &Store, member: MemberId) -> Option<MemberDetails> {
+    MemberDetails::decode(&stored(store, member)?.value)
+}
+
+/// Like [`of`], for callers that ask again and again.
+pub(super) fn cached(
+    store: &Store,
+    cache: &RecordCache,
+    member: MemberId,
+) -> Option<Arc<MemberDetails>> {
+    cache.decode(member, &stored(store, member)?)
 }
 
 /// The records of all members that have published one.
@@ -123,6 +137,7 @@ fn saved_level(store: &Store) -> FeatureLevel {
 async fn poll_common_level(store: Store, peers: Peers) {
     let mut saved = saved_level(&store);
     let mut common = saved.max(FeatureLevel::OLDEST);
+    let cache = RecordCache::default();
     loop {
         if let Ok(status) = store.status() {
             let others = status
@@ -130,7 +145,8 @@ async fn poll_common_level(store: Store, peers: Peers) {
                 .iter()
                 .filter(|other| other.member != status.member);
             // A member without a record may be an older one that is restarting, so it keeps the level from rising.
-            let published = |member| of(&store, member).and_then(level_of);
+            let published =
+                |member| cached(&store, &cache, member).and_then(|details| level_of(&details));
             let levels = others.map(|other| published(other.member).unwrap_or(common));
             common = levels.fold(FeatureLevel::CURRENT, Ord::min);
             peers.set_common_level(common);
@@ -148,8 +164,8 @@ async fn poll_common_level(store: Store, peers: Peers) {
 }
 
 /// A member's feature level. `None` if the member is too old to run beside this one.
-pub(super) fn level_of(details: MemberDetails) -> Option<FeatureLevel> {
-    let level = FeatureLevel(details.part?.level?);
+pub(super) fn level_of(details: &MemberDetails) -> Option<FeatureLevel> {
+    let level = FeatureLevel(details.part.as_ref()?.level?);
     (level >= FeatureLevel::OLDEST).then_some(level)
 }
 

@@ -8,7 +8,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_admin::member_record::MemberDetails;
 use eider_base::tasks;
 use eider_cluster::{Error, Joined};
 use eider_storage::{Members, Run};
@@ -18,16 +17,17 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::record;
+use super::record_cache::RecordCache;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The processes (runs) of unsupported members that have not been declared dead.
-fn runs(store: &Store, own: Run) -> Vec<(MemberId, Run)> {
+fn runs(store: &Store, cache: &RecordCache, own: Run) -> Vec<(MemberId, Run)> {
     let unsupported = |member: MemberId| {
-        let (found, _) = store.get(&record::key(member)).ok()?;
-        let found = found.filter(|found| !found.orphaned)?;
-        let is_supported = record::level_of(MemberDetails::decode(&found.value)?).is_some();
+        let found = record::stored(store, member)?;
+        let details = cache.decode(member, &found)?;
+        let is_supported = record::level_of(&details).is_some();
         let incarnation = found.owner?.0;
         (!is_supported).then_some((member, Run { incarnation, ..own }))
     };
@@ -38,10 +38,11 @@ fn runs(store: &Store, own: Run) -> Vec<(MemberId, Run)> {
 /// Fails if an unsupported member is running. If such a member has stopped, waits until its lease, and with it its record, expires.
 pub(super) async fn refuse(joined: &Joined, members: &Members) -> Result<(), Error> {
     let store = &joined.store;
+    let cache = RecordCache::default();
     loop {
         // A store that cannot answer must not count as one without unsupported members.
         store.get(&record::key(store.status()?.member))?;
-        let runs = runs(store, joined.run);
+        let runs = runs(store, &cache, joined.run);
         if runs.is_empty() {
             return Ok(());
         }
@@ -68,9 +69,10 @@ pub(super) fn start_fencing(joined: &Joined, members: Arc<Members>, stop: Cancel
 /// Polls for runs of unsupported members, and fences each of them once with `Members::kill`.
 async fn fence(store: Store, members: Arc<Members>, own: Run) {
     let mut fenced = Vec::<u64>::new();
+    let cache = RecordCache::default();
     loop {
         let before = std::mem::take(&mut fenced);
-        for (member, run) in runs(&store, own) {
+        for (member, run) in runs(&store, &cache, own) {
             if before.contains(&run.incarnation) {
                 fenced.push(run.incarnation);
             } else if members.kill(run).await.is_ok() {
