@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use eider_config::{Cluster, Config};
@@ -43,6 +44,8 @@ const READY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a member writes its address to the database.
 pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a member that has not joined yet reads the addresses of the others.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -146,6 +149,8 @@ pub struct LocalStateProbe {
     port: Arc<TcpTransport>,
     started_empty: bool,
     join_gate: Arc<JoinGate>,
+    /// Shared with the `DatabaseDiscovery`.
+    has_joined: Arc<AtomicBool>,
 }
 
 impl LocalStateProbe {
@@ -215,6 +220,7 @@ impl Opened {
         if let Admission::Refused(other) = recovery::admit(&*self.members, run).await? {
             return Err(other_cluster(config, other));
         }
+        self.local.has_joined.store(true, Ordering::Relaxed);
         Ok(Joined {
             store: self.store,
             fatal: self.fatal,
@@ -345,7 +351,12 @@ async fn open_store(
     // Refuse a data directory that was copied from a running member, before the others see two processes with one id.
     clone_detection::check_directory(&port, &members, &reachable).await?;
     let join_gate = JoinGate::new(members.clone(), started_empty).await?;
-    let discoveries = discoveries(cluster, members.clone())?.into_iter();
+    let has_joined = Arc::new(AtomicBool::new(false));
+    let database = DatabaseDiscovery {
+        members: members.clone(),
+        has_joined: has_joined.clone(),
+    };
+    let discoveries = discoveries(cluster, database)?.into_iter();
 
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
@@ -373,6 +384,7 @@ async fn open_store(
         port,
         started_empty,
         join_gate,
+        has_joined,
     };
     Ok((local, fatal, reachable))
 }
@@ -436,8 +448,11 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
     })
 }
 
-fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn Discovery>>, Error> {
-    let mut all: Vec<Box<dyn Discovery>> = vec![Box::new(DatabaseDiscovery(members))];
+fn discoveries(
+    cluster: &Cluster,
+    database: DatabaseDiscovery,
+) -> Result<Vec<Box<dyn Discovery>>, Error> {
+    let mut all: Vec<Box<dyn Discovery>> = vec![Box::new(database)];
     if !cluster.members.is_empty() {
         all.push(Box::new(discovery::Fixed(cluster.members.clone())));
     }
@@ -485,7 +500,10 @@ async fn announce(members: Arc<Members>, store: Store, member: MemberId, address
 }
 
 /// Discovers members by the addresses that they have written to the database.
-struct DatabaseDiscovery(Arc<Members>);
+struct DatabaseDiscovery {
+    members: Arc<Members>,
+    has_joined: Arc<AtomicBool>,
+}
 
 impl Discovery for DatabaseDiscovery {
     fn name(&self) -> &str {
@@ -494,7 +512,7 @@ impl Discovery for DatabaseDiscovery {
 
     fn find(&self) -> BoxFuture<'_, Result<Vec<String>, DiscoveryError>> {
         Box::pin(async {
-            let found = self.0.addresses().await;
+            let found = self.members.addresses().await;
             let mut found = found.map_err(|error| DiscoveryError(error.to_string()))?;
             // Sorted, because changes of the list are reported.
             found.sort_unstable();
@@ -502,9 +520,14 @@ impl Discovery for DatabaseDiscovery {
         })
     }
 
-    /// How long the store may cache the result of `find`.
+    /// How long the store may cache the result of `find`. A member that has joined rarely needs it: the Raft store has the
+    /// addresses, and a member that starts at a new one connects by itself.
     fn holds(&self) -> Duration {
-        Duration::from_secs(1)
+        if self.has_joined.load(Ordering::Relaxed) {
+            ANNOUNCE_INTERVAL
+        } else {
+            SEARCH_INTERVAL
+        }
     }
 }
 
