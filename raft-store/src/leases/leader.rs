@@ -21,7 +21,9 @@ use crate::raft::core::Leadership;
 const EXPIRY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause between entries that remove orphaned keys, which leaves room for callers' writes.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(20);
-/// How often a pending renewal checks whether a quorum has responded.
+/// How often a renewal that waits for a quorum checks whether this member still leads. It exceeds the heartbeat interval.
+const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a renewal that waits for anything else, such as entries to be applied, checks again.
 const GRANT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A pending renewal is abandoned after this time. Its sender has retried by then.
 const GRANT_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -53,7 +55,12 @@ impl Leases {
             if core.clock().now().saturating_sub(received) >= GRANT_TIMEOUT {
                 return Renewed::Not(NotServed::NoQuorum);
             }
-            tokio::time::sleep(core.clock().wait(GRANT_POLL_INTERVAL)).await;
+            if answered.is_some_and(|answered| answered < received) {
+                core.wait_quorum_clock(received, LEADERSHIP_POLL_INTERVAL)
+                    .await;
+            } else {
+                tokio::time::sleep(core.clock().wait(GRANT_POLL_INTERVAL)).await;
+            }
         }
         not_leader()
     }

@@ -81,6 +81,13 @@ impl Core {
         leading.then(|| self.peers().quorum_clock(vote))
     }
 
+    /// Waits until [`Core::quorum_clock`] has reached `time`, but no longer than `limit`. A change of the leader or of the voters
+    /// does not end the wait.
+    pub(crate) async fn wait_quorum_clock(&self, time: Duration, limit: Duration) {
+        let reached = self.peers().quorum_clock_reaches(self.vote(), time);
+        let _ = tokio::time::timeout(self.clock().wait(limit), reached).await;
+    }
+
     /// Whether this member leads and a quorum has responded recently. Otherwise it refuses writes and linearizable reads.
     pub(crate) fn has_quorum(&self) -> bool {
         let vote = self.vote();

@@ -26,6 +26,7 @@ use super::promises::Promises;
 use crate::clock::Clock;
 use crate::ids::MemberId;
 use crate::log::Vote;
+use crate::notifier::Notifier;
 
 /// After this long without a quorum's response, a leader refuses writes and reads, and sends only pings (it is mute).
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
@@ -45,6 +46,8 @@ pub(super) struct Peers {
     finished_requests: Mutex<FinishedRequests>,
     /// Only the election task waits on this.
     request_finished: Notify,
+    /// Notified when a voter has answered an append, which may advance the quorum clock.
+    voter_answered: Notifier,
 }
 
 /// The newest vote for which this member, as a candidate, has finished a request, and how many requests for it were answered or
@@ -175,6 +178,7 @@ impl Peers {
             promises: Promises::default(),
             finished_requests: Mutex::default(),
             request_finished: Notify::new(),
+            voter_answered: Notifier::default(),
         }
     }
 
@@ -244,6 +248,12 @@ impl Peers {
             progress.answered_append_sent = progress.answered_append_sent.max(Some(sent));
             progress.answer_arrived = Some(now);
             progress.matched = progress.matched.max(matched);
+        }
+
+        let is_voter = state.voters.iter().any(|voters| voters.contains(&to));
+        drop(state);
+        if is_voter {
+            self.voter_answered.notify_all();
         }
     }
 
@@ -338,6 +348,12 @@ impl Peers {
         answered.map_or(state.election_started, |answered| {
             answered.max(state.election_started)
         })
+    }
+
+    /// Waits until a voter's answer has moved the quorum clock under `vote` to `time` or later.
+    pub(super) async fn quorum_clock_reaches(&self, vote: Vote, time: Duration) {
+        let has_reached = || (self.quorum_clock(vote) >= time).then_some(());
+        self.voter_answered.wait(has_reached).await;
     }
 
     /// Whether a quorum's replies to appends have arrived recently, or the election began recently. The replies may have been

@@ -3,6 +3,8 @@
 //! The *quorum clock* is the send time of the latest append that a majority has acknowledged. After one second without a quorum,
 //! a leader is mute.
 
+use futures_util::FutureExt as _;
+
 use super::*;
 use crate::clock::RuntimeClock;
 
@@ -106,4 +108,20 @@ async fn a_stream_that_asks_for_nothing_is_stuck() {
         peers.count_heartbeat(members.into_iter(), OURS),
         Some(MemberId(3))
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_answer_that_completes_a_quorum_ends_the_wait_for_it() {
+    let peers = peers(&[&[1, 2, 3, 4, 5]]);
+    sleep_ms(500).await;
+    let received = Duration::from_millis(300);
+    let mut waiting = std::pin::pin!(peers.quorum_clock_reaches(OURS, received));
+
+    // Member 3 answers an older append, and member 6 is a learner.
+    for (peer, millis) in [(2, 300), (3, 200), (6, 400)] {
+        peers.record_append_reply(MemberId(peer), OURS, Duration::from_millis(millis), None);
+        assert_eq!(waiting.as_mut().now_or_never(), None, "after {peer}");
+    }
+    peers.record_append_reply(MemberId(4), OURS, received, None);
+    assert_eq!(waiting.now_or_never(), Some(()));
 }
