@@ -2,7 +2,10 @@
 //!
 //! A peer has one connection for each *class* of traffic, so that the classes do not delay each other: Raft, calls for the
 //! store's users, snapshots, and the application's `Traffic`. Each connection has a writer (`write`), which sends the frames
-//! queued in `out`, and a reader (`read`), which also serves the peer's requests and sends the pings.
+//! queued in `out`, and a reader (`read`), which also serves the peer's requests and sends the keepalives.
+//!
+//! A *keepalive* is a pong that no ping has asked for, so it costs one write and gets no answer. Each side closes a connection on
+//! which it receives nothing. Eider 0.4.0 sends pings instead, and accepts keepalives.
 //!
 //! Each frame has a channel number. `CONTROL`, `REQUEST` and `REPLY` are fixed, and a reply repeats the number of its request.
 //! The numbers from `FIRST_CHANNEL` on belong to *named channels*, which carry the application's frames in order and without
@@ -23,7 +26,7 @@ use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{Notify, oneshot};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use super::channel::{Channels, Inbox, ProtocolViolation};
 use super::frame::{self, CONTROL, Control, FIRST_CHANNEL, REPLY, REQUEST};
@@ -43,10 +46,15 @@ const READ_BYTES: usize = 64 * 1024;
 const MIN_READ_BYTES: usize = 16 * 1024;
 /// Channel frames are copied if they would keep a buffer of more than this multiple of their size allocated.
 const MAX_RETAINED_RATIO: usize = 8;
-const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a connection checks for silence, and sends a keepalive.
+const TICK: Duration = Duration::from_millis(500);
+/// A [`ConnectionClass::Traffic`] connection sends a keepalive only once in this many ticks, because its timeout is longer.
+const TRAFFIC_KEEPALIVE_TICKS: u64 = 5;
+/// Pings are numbered from 1, so this confirms none.
+const KEEPALIVE: Control = Control::Pong(0);
 /// A connection that receives nothing for this long is closed.
 const DEAD_AFTER: Duration = Duration::from_secs(2);
-/// The same for [`ConnectionClass::Traffic`], whose pings wait behind the application's tasks.
+/// The same for [`ConnectionClass::Traffic`], whose keepalives wait behind the application's tasks.
 const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
 /// Time allowed for writing queued frames after a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -57,6 +65,8 @@ const SNAPSHOT_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct ReaderContext {
     pub(super) serve: Arc<dyn Serve>,
     pub(super) clock: Arc<dyn Clock>,
+    /// All connections of a member count their ticks from this time, so that one wake-up serves them all.
+    pub(super) first_tick: Instant,
     /// Notified of repeated hellos and of the close.
     pub(super) events: Arc<dyn ConnectionEvents>,
 }
@@ -171,7 +181,8 @@ impl Connection {
 
     /// Pings the peer, and returns whether it replies within `limit`.
     pub(super) async fn is_alive(&self, clock: &dyn Clock, limit: Duration) -> bool {
-        let number = self.ping();
+        let number = self.pings_sent.fetch_add(1, Ordering::AcqRel) + 1;
+        self.send_control(&Control::Ping(number));
         let answered = || {
             let ended = self.has_ended();
             let answered = self.highest_pong.load(Ordering::Acquire) >= number;
@@ -179,12 +190,6 @@ impl Connection {
         };
         let answer = timeout(clock.wait(limit), self.pong_or_close.wait(answered)).await;
         answer.unwrap_or(false)
-    }
-
-    fn ping(&self) -> u64 {
-        let number = self.pings_sent.fetch_add(1, Ordering::AcqRel) + 1;
-        self.send_control(&Control::Ping(number));
-        number
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -276,6 +281,7 @@ impl Connection {
             inbox: None,
             last_received: now,
             last_used: now,
+            ticks: 0,
         };
         if let Err(error) = reader.run().await {
             tracing::debug!(peer = %self.peer, class = ?self.class, %error, "a connection has ended");
@@ -321,13 +327,16 @@ struct Reader<'a> {
     last_received: Duration,
     /// When a request was last in progress.
     last_used: Duration,
+    ticks: u64,
 }
 
 impl Reader<'_> {
     async fn run(&mut self) -> Result<(), CloseReason> {
         let clock = self.context.clock.clone();
-        let tick = sleep(clock.wait(PING_INTERVAL));
-        tokio::pin!(tick);
+        let mut ticks = interval_at(self.context.first_tick, clock.wait(TICK));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        // The first tick is in the past.
+        ticks.tick().await;
         loop {
             // A batch is one frame, or several consecutive frames of the same named channel. While too many requests are being
             // served, nothing is parsed or read, which slows the peer down.
@@ -355,13 +364,10 @@ impl Reader<'_> {
                     if count? == 0 {
                         return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
                     }
-                    // Any data counts, because a ping or pong may be queued behind other traffic.
+                    // Any data counts, because a keepalive may be queued behind other traffic.
                     self.last_received = clock.now();
                 }
-                () = &mut tick => {
-                    self.tick()?;
-                    tick.set(sleep(clock.wait(PING_INTERVAL)));
-                }
+                _ = ticks.tick() => self.tick()?,
             }
         }
     }
@@ -491,7 +497,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Sends the periodic ping. Fails if the peer is silent, or if this is an idle snapshot connection.
+    /// Sends a keepalive when it is due. Fails if the peer is silent, or if this is an idle snapshot connection.
     fn tick(&mut self) -> Result<(), CloseReason> {
         let now = self.context.clock.now();
         let busy = !self.serving.is_empty() || !self.connection.calls.lock().waiting.is_empty();
@@ -503,14 +509,17 @@ impl Reader<'_> {
         {
             return Err(CloseReason::Idle);
         }
-        let dead_after = match self.connection.class {
-            ConnectionClass::Traffic => TRAFFIC_DEAD_AFTER,
-            _ => DEAD_AFTER,
+        let (dead_after, keepalive_ticks) = match self.connection.class {
+            ConnectionClass::Traffic => (TRAFFIC_DEAD_AFTER, TRAFFIC_KEEPALIVE_TICKS),
+            _ => (DEAD_AFTER, 1),
         };
         if now.saturating_sub(self.last_received) >= dead_after {
             return Err(CloseReason::Silent);
         }
-        self.connection.ping();
+        self.ticks += 1;
+        if self.ticks.is_multiple_of(keepalive_ticks) {
+            self.connection.send_control(&KEEPALIVE);
+        }
         Ok(())
     }
 }

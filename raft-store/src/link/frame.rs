@@ -128,6 +128,7 @@ pub(super) enum Control {
     Refused(u8),
     /// Answered at once by a [`Control::Pong`] with the same number.
     Ping(u64),
+    /// With the number 0, it answers no ping and is only a keepalive.
     Pong(u64),
     /// Assigns `number` to the channel `name`. `token` is the sender's incarnation, which identifies its process.
     Open {
@@ -136,10 +137,7 @@ pub(super) enum Control {
         name: String,
     },
     /// Allows the peer to send `bytes` more bytes on the channel to which the peer has assigned `number`.
-    Credit {
-        number: u16,
-        bytes: u64,
-    },
+    Credit { number: u16, bytes: u64 },
 }
 
 /// The reason code for closing the redundant connection after both sides dialled at once. It is not a real refusal.

@@ -239,6 +239,7 @@ impl Shared {
         let context = ReaderContext {
             serve: self.serve.clone(),
             clock: self.parts.clock.clone(),
+            first_tick: self.started,
             events: self.clone(),
         };
         // The traffic connection's tasks run on the application's runtime. Entering it makes `spawn` use it.

@@ -41,6 +41,7 @@ pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> 
     let shared = Arc::new(Shared {
         me: serve.hello().member,
         parts: parts.clone(),
+        started: Instant::now(),
         serve,
         book,
         peers: Mutex::default(),
@@ -71,6 +72,7 @@ impl Drop for Manager {
 pub(super) struct Shared {
     pub(super) me: MemberId,
     pub(super) parts: Parts,
+    pub(super) started: Instant,
     /// Provides this member's hello, admits peers and handles their requests.
     pub(super) serve: Arc<dyn Serve>,
     pub(super) book: AddressBook,

@@ -12,6 +12,7 @@
 
 use super::*;
 use crate::limits::CHANNEL_BYTES;
+use crate::transport::sim::NetworkEvent;
 
 const RUN_OF_A: Incarnation = Incarnation(100);
 const RUN_OF_B: Incarnation = Incarnation(200);
@@ -311,6 +312,30 @@ async fn traffic_has_its_own_connection_which_ends_with_the_others() {
         }
         network.heal(A, B);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_connections_carry_only_keepalives() {
+    let (network, a, b) = two_nodes(1);
+    let (mut near, mut far) = tokio::join!(
+        open_for_traffic(&a, B, RUN_OF_A),
+        open_for_traffic(&b, A, RUN_OF_B)
+    );
+    sleep(SECOND).await;
+
+    let received = Arc::new(Mutex::new(0_usize));
+    let counted = received.clone();
+    network.observe(Box::new(move |event| {
+        if let NetworkEvent::Delivered { to: B, bytes, .. } = event {
+            *counted.lock() += bytes.len();
+        }
+    }));
+    sleep(100 * SECOND).await;
+
+    // Two connections have two keepalives a second, and the one for traffic has two in five seconds.
+    let frames = *received.lock() / Control::Pong(0).frame().len();
+    assert!((437..=443).contains(&frames), "{frames}");
+    exchange(&mut near, &mut far).await;
 }
 
 #[tokio::test(start_paused = true)]

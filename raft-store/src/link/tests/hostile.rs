@@ -256,6 +256,21 @@ async fn a_peer_that_does_not_read_is_disconnected() {
     assert!(a.link.peers().is_empty());
 }
 
+/// Eider 0.4.0 sends pings, and closes a connection on which nothing arrives.
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_pings_gets_answers_and_stays_connected() {
+    let (_network, _a, c) = hostile(1);
+    let mut stream = greeted(&c, ConnectionClass::Calls).await;
+    for number in 1..=20 {
+        let ping = Control::Ping(number).frame();
+        stream.write_all(&ping).await.expect("written");
+        let (data, ended) = read_rest(&mut stream, SECOND / 2).await;
+        let pong = Control::Pong(number).frame();
+        assert!(data.windows(pong.len()).any(|frame| frame == pong));
+        assert!(!ended);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_pings_without_reading_is_disconnected() {
     let (_network, a, c) = hostile(1);
