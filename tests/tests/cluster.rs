@@ -18,6 +18,7 @@ mod failover_reads;
 mod forwarded;
 mod gaps;
 mod homes;
+mod idle;
 mod partitions;
 mod presence;
 mod pubsub;

@@ -2,7 +2,8 @@
 //!
 //! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
 //! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run
-//! (`links.rs`), because a closed link is the first sign that a run has failed.
+//! (`links.rs`), because a closed link is the first sign that a run has failed. A run that loses only the database reports
+//! that itself (`contact.rs`).
 //!
 //! An `Incarnation` is the id of a run. The record names a run and its state: `Serves`, `Ends` while that keeper is shutting
 //! down, or `Over` once it has given up the role.
@@ -13,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use eider_storage::Run;
+use eider_storage::{Run, Timestamp};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::ids::{Incarnation, MemberId, Revision};
@@ -28,6 +29,7 @@ use crate::keeper_record::{KEY, KeeperLocation, Record, State};
 use crate::link::Link;
 use crate::wire::WireEnd;
 
+mod contact;
 mod links;
 mod order;
 mod takeover;
@@ -58,6 +60,9 @@ pub trait KeeperDuties: Send + Sync {
 
     /// The version that a member has announced.
     fn version(&self, member: MemberId) -> Version;
+
+    /// The database server that has answered this run's own connections `within` this time, identified by the time of its start.
+    fn database_server(&self, within: Duration) -> Option<Timestamp>;
 }
 
 /// One member's part in the keeper election, and its links to the other runs.
@@ -80,6 +85,8 @@ pub struct KeeperElection {
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
     /// How long each run that serves slots has been silent on the database.
     database_silence: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
+    /// This run's latest report of its contact with the database.
+    contact_report: Mutex<Bytes>,
     /// This run has started to act as the keeper.
     is_keeper: AtomicBool,
     /// This run is shutting down, and takes over neither slots nor the keeper's role.
@@ -120,11 +127,13 @@ impl KeeperElection {
             ever_linked: Mutex::default(),
             unlinked: Mutex::default(),
             database_silence: Mutex::default(),
+            contact_report: Mutex::default(),
             is_keeper: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });
         spawn_essential(&duties, election.clone().follow_membership(duties.clone()));
         spawn_essential(&duties, election.clone().follow(duties.clone()));
+        spawn_essential(&duties, election.clone().report_contact(duties.clone()));
         election
     }
 

@@ -13,6 +13,7 @@ mod faults;
 mod process;
 mod world;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use futures_util::future::join_all;
 use raft_store::random::Random;
 use raft_store::simulation::{self, Failure};
 use tokio::time::{Instant, sleep};
-use world::World;
+use world::{OLDER_MEMBER, World};
 
 /// The time limit from the first start until all members know the keeper.
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -55,6 +56,8 @@ enum Plan {
     /// Members are killed one at a time, and their slots must go to the members with the mirrors. Tests that the successors of an
     /// unreachable home do not change.
     KillEach,
+    /// Nothing fails, and members ask the database only about the one that reports no contact with it. Tests `keeper/contact.rs`.
+    Idle,
     /// Overlapping faults of these kinds. Tests fencing, the compare-and-set, the check of a home's database connections after
     /// its link closes, and the read barrier before it is declared dead.
     Faults(&'static [Fault]),
@@ -99,6 +102,7 @@ scenarios! {
 // In these scenarios the slots are spread over all members.
 scenarios! {
     true:
+    spread_idle 16 Plan::Idle;
     spread_in_turn 8 Plan::KillEach;
     spread_coming_and_going 8 Plan::Faults(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
     spread_freezes 8 Plan::Faults(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
@@ -143,6 +147,7 @@ async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
         Plan::Rolling => stop_each(&world).await,
         Plan::KillEach => kill_each(&world).await,
         Plan::Update => update_one(&world).await,
+        Plan::Idle => check_idle_queries(&world).await,
         Plan::Database => {
             use Fault::{DatabaseDown, DatabaseRestart, DatabaseSlow};
             let before = world.database.keepers();
@@ -244,6 +249,22 @@ async fn kill_each(world: &World) {
         world.clone().inject(Fault::Kill, number, time).await;
         converge(world, CONVERGENCE_TIMEOUT).await;
         sleep(RESTART_INTERVAL).await;
+    }
+}
+
+async fn check_idle_queries(world: &World) {
+    world.database.take_queried();
+    sleep(STABLE_TIME).await;
+
+    let all = world.database.take_queried().into_iter();
+    let by_newer_members = all.filter(|(from, _)| *from != OLDER_MEMBER);
+    let queried: BTreeSet<u64> = by_newer_members.map(|(_, run)| run).collect();
+    let older = world.processes()[OLDER_MEMBER]
+        .as_ref()
+        .map(|process| process.run);
+    if !queried.iter().eq(&older) {
+        let what = format!("the database was asked about {queried:?}, instead of {older:?}");
+        world.trace.violated(what);
     }
 }
 

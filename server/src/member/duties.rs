@@ -285,6 +285,10 @@ impl eider_cluster::KeeperDuties for Member {
         Version::parse(&details.version)
     }
 
+    fn database_server(&self, within: Duration) -> Option<Timestamp> {
+        self.storage.answering_server(within)
+    }
+
     fn end(&self, why: &str) -> ! {
         tracing::error!("this member is exiting: {why}");
         std::process::exit(EXIT_FENCED);

@@ -140,6 +140,10 @@ pub trait Maintenance {
     /// [`Error::InUse`] if another server has taken the database from this one.
     async fn ping(&self) -> Result<u64, Error>;
 
+    /// The database server that answered the last [`Maintenance::ping`], identified by the time of its start. `None` if the login
+    /// pool has had no answer `within` this time, and for SQLite. This makes no query.
+    fn answering_server(&self, within: Duration) -> Option<Timestamp>;
+
     /// Asks the database what this server's statements wait for. It uses no pool, so it also works while the pools are full.
     ///
     /// # Errors

@@ -67,7 +67,7 @@ use sqlx::postgres::PgRow;
 use sqlx::{Decode, Postgres as Engine, Row, Type};
 use tokio::time::Instant;
 
-use crate::{Error, PostgresConfig};
+use crate::{Error, PostgresConfig, Timestamp};
 use archive_databases::{ArchiveDatabases, MOVER_CONNECTIONS};
 use connection::{Setup, error};
 use fence::Membership;
@@ -96,6 +96,8 @@ pub(crate) struct Postgres {
     /// The background task that writes the archive's search index.
     indexer: Indexer,
     databases: ArchiveDatabases,
+    /// When the server that answered the last ping was started.
+    server_started: parking_lot::Mutex<Option<Timestamp>>,
 }
 
 impl Postgres {
@@ -154,6 +156,7 @@ impl Postgres {
             config: config.clone(),
             hook_bounds: tokio::sync::Mutex::default(),
             pubsub_floors: pubsub_floors::FloorCache::default(),
+            server_started: parking_lot::Mutex::default(),
         })
     }
 

@@ -8,6 +8,7 @@ use raft_store::ids::{Incarnation, Revision};
 use raft_store::{Expect, WriteOutcome};
 use tokio::time::{Instant, timeout};
 
+use super::contact::CONTACT_TIMEOUT;
 use super::{KEY, KeeperElection, Record, STORE_TIMEOUT, State};
 
 /// A member that has sent the database nothing for this long, while others can reach it, cannot serve and is replaced.
@@ -52,6 +53,17 @@ pub(super) struct Silence {
 impl KeeperElection {
     /// Whether a home has lost the database for too long while this member can reach it. The home's link may still be up.
     pub(crate) async fn is_cut_off(&self, run: Incarnation) -> bool {
+        if self.reports_contact(run) {
+            // A run withdraws its report only after `CONTACT_TIMEOUT`, which must count towards its silence.
+            let now = Instant::now();
+            let silence = Silence {
+                since: now.checked_sub(CONTACT_TIMEOUT).unwrap_or(now),
+                disconnected_at: None,
+            };
+            self.database_silence.lock().insert(run, silence);
+            return false;
+        }
+
         let silence = self.database_silence(run).await;
         silence.is_some_and(|silence| silence.since.elapsed() >= CUT_OFF_TIMEOUT)
     }

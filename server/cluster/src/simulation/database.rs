@@ -45,6 +45,8 @@ struct State {
     connections: BTreeMap<Connection, (MemberIndex, u64)>,
     last_connection: u64,
     fenced: BTreeSet<u64>,
+    /// Which members have asked about the connections of which runs.
+    queried: BTreeSet<(MemberIndex, u64)>,
     /// The runs that have become the keeper, in order.
     keepers: Vec<u64>,
     writes: u64,
@@ -233,10 +235,16 @@ impl Database {
     pub async fn is_connected(&self, from: MemberIndex, run: u64) -> Result<bool, Error> {
         self.network_delay(from).await?;
         let connected = {
-            let state = self.0.state.lock();
+            let mut state = self.0.state.lock();
+            state.queried.insert((from, run));
             state.connections.values().any(|(_, owner)| *owner == run)
         };
         self.network_delay(from).await.map(|()| connected)
+    }
+
+    /// The arguments of `is_connected` since the last call.
+    pub fn take_queried(&self) -> BTreeSet<(MemberIndex, u64)> {
+        std::mem::take(&mut self.0.state.lock().queried)
     }
 
     /// Fences a run, and then closes its connections.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use eider_base::slots::{Slots, View};
-use eider_storage::{Error, Run};
+use eider_storage::{Error, Run, Timestamp};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::database::MemberIndex;
-use super::world::World;
+use super::world::{OLDER_MEMBER, World};
 use crate::keeper::{KeeperDuties, KeeperElection, Runs};
 use crate::{KeeperLocation, Rebalancer, Serving, SlotReadiness, Version, WireEnd};
 
@@ -78,6 +78,8 @@ pub struct Process {
     drained: AtomicBool,
     /// The assignment of slots to runs that it currently follows.
     view: Mutex<View>,
+    /// When the database last answered it.
+    answered_at: Mutex<Option<Instant>>,
 }
 
 /// Runs a member's process until it exits or is killed.
@@ -119,6 +121,7 @@ pub async fn live(
         takeover_lock: tokio::sync::Mutex::default(),
         drained: AtomicBool::new(false),
         view: Mutex::default(),
+        answered_at: Mutex::default(),
     });
     process.world.record_run(number, &process);
     for _ in 0..CONNECTIONS {
@@ -211,6 +214,9 @@ impl Process {
                 // Unless `serves` is set, this transaction stands for a ping.
                 Some(old) => world.database.write(self.number, old, serves).await,
             };
+            if done.is_ok() {
+                *self.answered_at.lock() = Some(Instant::now());
+            }
             match done {
                 Ok(()) if serves => {
                     let pause = world.random.below(PAUSE_MS);
@@ -288,6 +294,12 @@ impl KeeperDuties for Process {
 
     fn version(&self, member: MemberId) -> Version {
         Version::parse(&self.world.version(member).to_string())
+    }
+
+    /// There is only one database server.
+    fn database_server(&self, within: Duration) -> Option<Timestamp> {
+        let answered_at = (*self.answered_at.lock())?;
+        (self.number != OLDER_MEMBER && answered_at.elapsed() < within).then_some(Timestamp(0))
     }
 }
 

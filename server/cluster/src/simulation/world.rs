@@ -30,6 +30,9 @@ const DIR: &str = "member";
 const RESTART: Duration = Duration::from_secs(2);
 /// How long after a fault a member may still be declared dead.
 const MARGIN: Duration = Duration::from_secs(12);
+/// This member behaves like an older version in a mixed cluster: it sets no failure timeout and relies on its lease alone, and it
+/// reports no contact with the database.
+pub const OLDER_MEMBER: MemberIndex = 2;
 
 struct Member {
     id: MemberId,
@@ -166,8 +169,7 @@ impl World {
         let mut settings = Settings::new(DIR);
         settings.info.addresses = vec![address(number)];
         settings.may_found = number == 0;
-        // The third member sets no failure timeout and relies on its lease alone, like an older version in a mixed cluster.
-        if number != 2 {
+        if number != OLDER_MEMBER {
             let seconds = eider_config::Cluster::default().failure_timeout_seconds;
             settings.failure_timeout = Duration::from_secs(seconds.into());
         }

@@ -99,8 +99,15 @@ impl Maintenance for Postgres {
         }
         let mut pooled = self.login.acquire().await?;
         let start = Instant::now();
-        pooled.optional(sqlx::query("SELECT 1")).await?;
+        let sql = "SELECT (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint";
+        let started: Option<i64> = scalar(pooled.optional(sqlx::query(sql)).await?)?;
+        *self.server_started.lock() = started.map(Timestamp);
         Ok(start.elapsed().as_micros() as u64)
+    }
+
+    fn answering_server(&self, within: Duration) -> Option<Timestamp> {
+        let started = (*self.server_started.lock())?;
+        (self.login.silence() < within).then_some(started)
     }
 
     async fn describe(&self) -> Result<Description, Error> {

@@ -177,6 +177,11 @@ impl Pool {
         *self.answered_at.lock() = Instant::now();
     }
 
+    /// The time since the server last answered a statement of this pool.
+    pub(super) fn silence(&self) -> Duration {
+        self.answered_at.lock().elapsed()
+    }
+
     pub(super) async fn activity(&self) -> Result<Activity, Error> {
         self.setup.hosts.activity.observe(&self.setup).await
     }

@@ -109,6 +109,10 @@ impl Maintenance for Sqlite {
         Ok(None)
     }
 
+    fn answering_server(&self, _: Duration) -> Option<Timestamp> {
+        None
+    }
+
     fn pools(&self) -> Vec<PoolState> {
         vec![
             PoolState {

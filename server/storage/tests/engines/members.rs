@@ -8,6 +8,7 @@
 //! next `Members::open` must migrate it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::conformance::{ARCHIVED_DEBT, NOW, account, at_second, commit_of, fill, row};
 use crate::postgres::VERSION_5;
@@ -454,4 +455,22 @@ async fn an_interrupted_fence_of_another_cluster_is_found() {
         identity.system != 0 && identity.timeline == 1,
         "{identity:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn runs_know_whether_the_same_server_answers_them() {
+    let (shared, other) = (server(), server());
+    let first = open(&shared, FIRST).await;
+    let second = open(&shared, SECOND).await;
+    let elsewhere = open(&other, SECOND).await;
+    assert_eq!(first.answering_server(Duration::MAX), None);
+
+    for storage in [&first, &second, &elsewhere] {
+        storage.ping().await.expect("answers");
+    }
+    let started = first.answering_server(Duration::MAX);
+    assert!(started.is_some());
+    assert_eq!(second.answering_server(Duration::MAX), started);
+    assert_ne!(elsewhere.answering_server(Duration::MAX), started);
+    assert_eq!(first.answering_server(Duration::ZERO), None);
 }
