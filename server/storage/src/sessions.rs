@@ -38,9 +38,13 @@ pub trait SavedSessions: Sql {
 
     /// The id of each saved session, with the bare JID of its account.
     async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
-        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
+        // Each batch of a slot move lists a few rows. For a join, PostgreSQL may read all accounts.
+        let sql = "SELECT s.id, (SELECT a.localpart || '@' || a.host FROM account a WHERE a.id = s.account)
+                   FROM saved_session s";
         let rows = self.select(statement!(sql)).await?;
-        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+        let saved =
+            rows.all(|row| Ok(Some(row.get::<String>(0)?).zip(row.get::<Option<String>>(1)?)))?;
+        Ok(saved.into_iter().flatten().collect())
     }
 
     /// Deletes and returns these sessions in one transaction, so that each is taken only once. Each comes with its account's
