@@ -209,9 +209,8 @@ impl Member {
         now
     }
 
-    /// Takes over slots of accounts and rooms. Discards cached data about them, and restores their sessions from the database and
-    /// from this member's mirrors (backups of other members' sessions). Then recovers pending push notifications, and the presence
-    /// of sessions that were lost.
+    /// Takes over slots of accounts and rooms, with their sessions. Then recovers pending push notifications, and the presence of
+    /// sessions that were lost.
     async fn take_accounts_and_rooms(
         &self,
         core: &Core,
@@ -222,48 +221,28 @@ impl Member {
             return Some(());
         }
         let (parts, peers) = (&core.parts, &self.peers);
-        // A name can be a full JID, but only its bare JID determines the slot.
-        let is_in_slots =
-            |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
-        core.dispatcher.cache.forget_where(is_in_slots);
-        core.dispatcher.rosters.forget_all();
-        core.extensions.avatars.forget_all();
-        parts.writer.origin_ids().forget_where(is_in_slots);
-        // Expect duplicates, because this member does not know what these accounts have sent recently.
-        parts.resends.suspect_all(is_in_slots);
-        // Only the mirrors from dead runs are needed, because a live home has saved its sessions in the database.
-        let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
-        let mut mirrored: Vec<_> = mirrored.collect();
-        let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
-        Pause::BeforeClaim.sleep().await;
-        // `take` moves the mirrored and the saved sessions into `claimed`, and deletes them from the database. It keeps its
-        // progress after an error. If the server is told to stop, the sessions claimed so far are still restored, because the
-        // database no longer has them.
-        while let Err(error) =
-            session_transfer::take(parts, is_in_slots, &mut mirrored, &mut claimed).await
-        {
-            if self.wait_after(&error).await.is_none() {
-                break;
-            }
-        }
-        Pause::SessionsClaimed.sleep().await;
-        let sessions = session_transfer::restore(parts, claimed);
-        parts.presence.push.recover(slots.clone());
-        tracing::info!(
-            slots = slots.len(),
-            sessions,
-            mirrors,
-            "took over slots of accounts and rooms"
-        );
         // The view still names the old homes, because `follow` switches it later.
         let previous_view = peers.views()?.borrow().clone();
+        let is_handover = slots
+            .iter()
+            .all(|slot| live_runs.contains(&previous_view.home(*slot)));
+
+        // A slot that was too busy to close has not left this member, so its sessions and cached data are still here.
+        let arriving: Slots = slots
+            .iter()
+            .copied()
+            .filter(|slot| !peers.keeps(*slot))
+            .collect();
+        if !arriving.is_empty() {
+            self.forget_about(core, &arriving);
+            self.restore_sessions(core, &arriving, live_runs).await;
+        }
         // Anonymous sessions are not saved in the database. Their old home has sent them directly to this member, which holds
         // them until now. Only those that came from the slot's last home are restored.
         let has_moved_here = |slot, from| slots.contains(&slot) && previous_view.home(slot) == from;
         session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
-        let is_handover = slots
-            .iter()
-            .all(|slot| live_runs.contains(&previous_view.home(*slot)));
+
+        parts.presence.push.recover(slots.clone());
         let takeover_time = if is_handover {
             self.last_takeover()
         } else {
@@ -274,6 +253,53 @@ impl Member {
             .recover_lost_sessions(slots, is_handover, takeover_time);
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(notifying));
         Some(())
+    }
+
+    /// Whether a bare or full JID is in one of these slots.
+    fn is_in(&self, slots: &Slots, name: &str) -> bool {
+        let bare = name.split('/').next().unwrap_or(name);
+        slots.contains(&self.peers.slot(bare))
+    }
+
+    /// Discards cached data that the previous homes of these slots may have changed.
+    fn forget_about(&self, core: &Core, slots: &Slots) {
+        let is_in_slots = |name: &str| self.is_in(slots, name);
+        core.dispatcher.cache.forget_where(is_in_slots);
+        core.dispatcher.rosters.forget_all();
+        core.extensions.avatars.forget_all();
+        core.parts.writer.origin_ids().forget_where(is_in_slots);
+        // Expect duplicates, because this member does not know what these accounts have sent recently.
+        core.parts.resends.suspect_all(is_in_slots);
+    }
+
+    /// Restores the sessions of these slots from the database, and from this member's mirrors (backups of other members' sessions).
+    async fn restore_sessions(&self, core: &Core, slots: &Slots, live_runs: &BTreeSet<Run>) {
+        let is_in_slots = |name: &str| self.is_in(slots, name);
+        // Only the mirrors from dead runs are needed, because a live home has saved its sessions in the database.
+        let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
+        let mut mirrored: Vec<_> = mirrored.collect();
+        let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
+        Pause::BeforeClaim.sleep().await;
+
+        // `take` moves the mirrored and the saved sessions into `claimed`, and deletes them from the database. It keeps its
+        // progress after an error. If the server is told to stop, the sessions claimed so far are still restored, because the
+        // database no longer has them.
+        while let Err(error) =
+            session_transfer::take(&core.parts, is_in_slots, &mut mirrored, &mut claimed).await
+        {
+            if self.wait_after(&error).await.is_none() {
+                break;
+            }
+        }
+        Pause::SessionsClaimed.sleep().await;
+
+        let sessions = session_transfer::restore(&core.parts, claimed);
+        tracing::info!(
+            slots = slots.len(),
+            sessions,
+            mirrors,
+            "took over slots of accounts and rooms"
+        );
     }
 }
 
