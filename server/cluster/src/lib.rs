@@ -43,7 +43,7 @@ pub use keeper_record::KeeperLocation;
 pub use lease::LeaseCheck;
 pub use link::Link;
 pub use placement::{ClusterSnapshot, SlotReadiness};
-pub use rebalancer::{Rebalancer, Serving};
+pub use rebalancer::{Rebalancer, Serving, SlotWork};
 pub use relay::relay;
 pub use store::{
     Error, Joined, LocalStateProbe, MEMBER, Opened, Record, address, directory, open, set_aside,

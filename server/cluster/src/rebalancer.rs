@@ -7,6 +7,7 @@
 //! The table entry `KEEPERS` means "whichever run is the keeper". Slots are *spread* over all members unless one has
 //! `cluster.spread` off; then they all go to the keeper. `View::successors` has each slot's successor.
 
+mod pace;
 mod serving;
 mod state;
 
@@ -24,6 +25,8 @@ use raft_store::{Error, Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
+use self::pace::Pace;
+pub use self::pace::SlotWork;
 pub use self::serving::Serving;
 use self::state::{BatchOutcome, HandoverState, HomeHealth, LocalState};
 use crate::keeper::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
@@ -31,8 +34,8 @@ use crate::keeper_record::{KeeperLocation, State};
 use crate::placement::{ClusterSnapshot, LiveRun};
 use crate::slot_table::{KEEPERS, KEY, Table};
 
-/// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
-const BATCH_SLOTS: usize = 256;
+/// How long a home waits for the next homes to serve a batch, before it goes on with the next one.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a batch waits for its busiest slot to become idle. The time doubles after each attempt that moved nothing.
 const CLOSE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 const CLOSE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
@@ -71,6 +74,7 @@ impl Rebalancer {
                 time_limit: CLOSE_TIMEOUT_MIN,
                 settled: None,
                 busy: Slots::new(),
+                pace: Pace::default(),
             }),
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
@@ -402,9 +406,12 @@ impl Rebalancer {
     /// Gives away misplaced slots whenever there are any.
     async fn balance(self: Arc<Self>) {
         while !self.election.is_leaving() {
-            if self.give_batch().await != BatchOutcome::Moved {
-                // Nothing moved, so wait until `follow` has read the next snapshot.
-                self.wake_balance.notified().await;
+            match self.give_batch().await {
+                BatchOutcome::Moved { rest } => sleep(rest).await,
+                // Wait until `follow` has read the next snapshot.
+                BatchOutcome::NotMoved | BatchOutcome::NothingToMove => {
+                    self.wake_balance.notified().await
+                }
             }
         }
     }
@@ -458,13 +465,13 @@ impl Rebalancer {
         }
     }
 
-    /// Gives away one batch of slots: closes them, so that their sessions are saved, and then writes their new homes to the
-    /// table.
+    /// Chooses one batch of misplaced slots, and gives it away.
     async fn give_batch(&self) -> BatchOutcome {
         let HandoverState {
             time_limit,
             settled,
             busy,
+            pace,
         } = &mut *self.handover.lock().await;
         // `settled` is the last snapshot in which there was nothing to give away.
         let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
@@ -474,45 +481,71 @@ impl Rebalancer {
         // Slots that were too busy to close earlier go last, or every batch would wait for them again.
         misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
         *settled = misplaced.is_empty().then(|| snapshot.clone());
-        let (kept_here, moving) =
+        let (kept_here, movable) =
             self.possible_moves(&snapshot, misplaced, &self.local.lock().await.served);
         if !kept_here.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
             return match self.reassign(&kept_here, &Slots::new()).await {
-                true => BatchOutcome::Moved,
+                true => BatchOutcome::Moved {
+                    rest: Duration::ZERO,
+                },
                 false => BatchOutcome::NotMoved,
             };
         }
-        if moving.is_empty() {
+        if movable.is_empty() {
             return BatchOutcome::NothingToMove;
         }
+
+        let work = self.serving.clone().work().await;
+        let batch = pace.fill(&movable, &work, self.election.is_leaving());
         let began = Instant::now();
-        let closed = self
-            .serving
-            .clone()
-            .close(moving.clone(), *time_limit)
-            .await;
-        let mut local = self.local.lock().await;
-        // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
-        while !self.reassign(&moving, &closed).await {}
-        local.served.retain(|slot| !moving.contains(slot));
-        local.view_snapshot = None;
-        drop(local);
-        // `follow` reopens the slots that stayed here.
-        self.wake_follow.notify_one();
-        *busy = &(&*busy | &moving) - &closed;
-        let (slots, busy) = (closed.len(), moving.len() - closed.len());
-        let ms = began.elapsed().as_millis() as u64;
+        let closed = self.hand_over(&batch.slots, *time_limit).await;
+        *busy = &(&*busy | &batch.slots) - &closed;
+        let (slots, stayed) = (closed.len(), batch.slots.len() - closed.len());
         if closed.is_empty() {
-            tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
+            let ms = began.elapsed().as_millis() as u64;
+            tracing::warn!(
+                busy = stayed,
+                ms,
+                "slots are too busy to move; retrying later"
+            );
             *time_limit = CLOSE_TIMEOUT_MAX.min(*time_limit * 2);
             sleep(TURN).await;
-            BatchOutcome::NotMoved
-        } else {
-            tracing::info!(slots, busy, ms, "moved slots to other members");
-            *time_limit = CLOSE_TIMEOUT_MIN;
-            BatchOutcome::Moved
+            return BatchOutcome::NotMoved;
         }
+        *time_limit = CLOSE_TIMEOUT_MIN;
+
+        // A shutdown has no time to rest, and a batch with little work needs none.
+        let mut rest = Duration::ZERO;
+        if batch.is_full && !self.election.is_leaving() {
+            let _ = timeout(ARRIVAL_TIMEOUT, self.serving.clone().until_served(closed)).await;
+            rest = pace.adjust(batch.work, began.elapsed());
+        }
+        let (work, ms) = (batch.work, began.elapsed().as_millis() as u64);
+        tracing::info!(
+            slots,
+            busy = stayed,
+            work,
+            ms,
+            "moved slots to other members"
+        );
+        BatchOutcome::Moved { rest }
+    }
+
+    /// Closes these slots, so that their sessions are saved, and then writes their new homes to the table. Returns the slots that
+    /// were idle within the time limit. The others stay.
+    async fn hand_over(&self, slots: &Slots, time_limit: Duration) -> Slots {
+        let closed = self.serving.clone().close(slots.clone(), time_limit).await;
+        let mut local = self.local.lock().await;
+        // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
+        while !self.reassign(slots, &closed).await {}
+        local.served.retain(|slot| !slots.contains(slot));
+        local.view_snapshot = None;
+        drop(local);
+
+        // `follow` reopens the slots that stayed here.
+        self.wake_follow.notify_one();
+        closed
     }
 
     /// The run that a table entry stands for, if it is alive and reachable.
@@ -534,28 +567,24 @@ impl Rebalancer {
         misplaced.collect()
     }
 
-    /// Selects the changes that are possible now: the slots that stay here under a new entry, and one batch of slots that move.
+    /// Selects the changes that are possible now: the slots that stay here under a new entry, and those for the next batch.
     fn possible_moves(
         &self,
         snapshot: &ClusterSnapshot,
         wanted: Vec<(Slot, Run)>,
         served: &Slots,
-    ) -> (Slots, Slots) {
-        let (mut kept_here, mut moving) = (Slots::new(), Slots::new());
+    ) -> (Slots, Vec<Slot>) {
+        let (mut kept_here, mut movable) = (Slots::new(), Vec::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
             // Slots of remote domains are closed differently from those of accounts and rooms, so a batch has only one kind.
             let is_same_kind = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(snapshot, entry) {
                 Some(target) if target == self.run => _ = kept_here.insert(slot),
-                Some(_)
-                    if moving.len() < BATCH_SLOTS && moving.first().is_none_or(is_same_kind) =>
-                {
-                    moving.insert(slot);
-                }
+                Some(_) if movable.first().is_none_or(is_same_kind) => movable.push(slot),
                 _ => {}
             }
         }
-        (kept_here, moving)
+        (kept_here, movable)
     }
 
     /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have

@@ -258,6 +258,11 @@ impl Rooms {
         self.0.tasks.spawn(abandoned_rooms::run(self.0.clone()));
     }
 
+    /// The rooms that have a task on this server.
+    pub fn running(&self) -> Vec<BareJid> {
+        self.0.loaded(|_| true)
+    }
+
     /// Stops the tasks of all rooms. Each stores its occupants for the next start.
     pub async fn close(&self) {
         self.0.closing.cancel();

@@ -15,11 +15,11 @@ use bytes::{Buf, Bytes};
 use eider_base::fault::Pause;
 use eider_base::slots::{Run, Slots, View};
 use eider_base::{slots, tasks};
-use eider_cluster::{KeeperElection, Serving, SlotReadiness, Version, WireEnd};
-use eider_core::peers::{Peers, Pipe};
+use eider_cluster::{KeeperElection, Serving, SlotReadiness, SlotWork, Version, WireEnd};
+use eider_core::peers::{Peers, Pipe, messages};
 use eider_net::stream::Transport;
 use eider_storage::Timestamp;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use raft_store::Expect;
 use raft_store::ids::MemberId;
 use tokio::sync::OnceCell;
@@ -388,6 +388,30 @@ impl Serving for Member {
             let peers = self.peers.clone();
             self.on_main_runtime(async move { peers.follow(view, &opened) })
                 .await;
+        })
+    }
+
+    fn work(self: Arc<Self>) -> BoxFuture<'static, SlotWork> {
+        Box::pin(async move {
+            let Some(core) = self.core() else {
+                return SlotWork::new();
+            };
+            self.on_main_runtime(async move { session_transfer::work_by_slot(&core.parts) })
+                .await
+        })
+    }
+
+    fn until_served(self: Arc<Self>, slots: Slots) -> BoxFuture<'static, ()> {
+        // Any request waits until its slot is served. This one changes nothing, and is answered from memory.
+        let request = messages::LoginState {
+            account: String::new(),
+        };
+        let mut answers = Vec::new();
+        for slot in slots {
+            answers.push(self.peers.ask(slot, &request).get());
+        }
+        Box::pin(async move {
+            join_all(answers).await;
         })
     }
 

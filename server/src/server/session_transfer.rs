@@ -3,12 +3,12 @@
 //!
 //! `docs/internals/failover.md` lists the steps of a slot move.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::fault::Pause;
-use eider_base::slots::Slots;
+use eider_base::slots::{Slot, Slots};
 use eider_base::{clock, tasks};
 use eider_c2s::saved::Restored;
 use eider_c2s::session::{Session, SessionParts};
@@ -28,6 +28,8 @@ use tokio::time::{Instant, timeout};
 const PAGE_SIZE: usize = 256;
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Moving a room counts as moving this many sessions: it is stored and loaded, and its occupants report their seats.
+const ROOM_WORK: usize = 2;
 
 /// Sessions that have been removed from the database, and that this process must now serve. Each comes with its account's
 /// `Watermark`, the stored record of the messages that the account has acknowledged.
@@ -181,6 +183,19 @@ async fn quiesce(handle: &Arc<SessionHandle>, forwarder: Arc<dyn StreamForwarder
     if can_move.await != Ok(true) {
         drain_sessions(std::slice::from_ref(handle)).await;
     }
+}
+
+/// The work of moving each slot that has sessions or rooms here, in which a session counts as 1.
+pub(crate) fn work_by_slot(parts: &SessionParts) -> BTreeMap<Slot, usize> {
+    let peers = &parts.sessions.peers;
+    let mut work = BTreeMap::<Slot, usize>::new();
+    for session in parts.sessions.all() {
+        *work.entry(peers.slot(session.bare.as_str())).or_default() += 1;
+    }
+    for room in parts.router.rooms().running() {
+        *work.entry(peers.slot(room.as_str())).or_default() += ROOM_WORK;
+    }
+    work
 }
 
 /// Stops serving these slots, and saves their sessions for the next home. Returns the slots that were released. A slot stays if

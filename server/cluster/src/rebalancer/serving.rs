@@ -8,6 +8,7 @@ use eider_base::slots::{Run, Slots, View};
 use futures_util::future::BoxFuture;
 use raft_store::ids::MemberId;
 
+use super::pace::SlotWork;
 use crate::keeper::KeeperDuties;
 use crate::placement::SlotReadiness;
 
@@ -23,7 +24,13 @@ pub trait Serving: KeeperDuties {
     /// Switches to this view, and starts serving the slots that [`Serving::open`] has prepared.
     fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()>;
 
+    /// How much work it would be to move each slot that is served here.
+    fn work(self: Arc<Self>) -> BoxFuture<'static, SlotWork>;
+
     /// Stops serving these slots, which are either all for names or all for domains. Returns those whose writes have all
     /// finished. The others did not become idle within `time_limit`, and are opened again later.
     fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots>;
+
+    /// Waits until these slots, which this run has given away, accept messages again.
+    fn until_served(self: Arc<Self>, slots: Slots) -> BoxFuture<'static, ()>;
 }

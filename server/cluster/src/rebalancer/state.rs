@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use eider_base::slots::{Slots, View};
 
+use super::pace::Pace;
 use crate::placement::ClusterSnapshot;
 
 /// The state of another run that has slots.
@@ -18,7 +19,10 @@ pub(super) enum HomeHealth {
 /// The result of an attempt to give away one batch of slots.
 #[derive(PartialEq, Eq)]
 pub(super) enum BatchOutcome {
-    Moved,
+    /// The next batch should wait for `rest`.
+    Moved {
+        rest: Duration,
+    },
     /// The slots were busy, or the slot table could not be written.
     NotMoved,
     NothingToMove,
@@ -42,4 +46,5 @@ pub(super) struct HandoverState {
     pub settled: Option<ClusterSnapshot>,
     /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
     pub busy: Slots,
+    pub pace: Pace,
 }

@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 use super::database::MemberIndex;
 use super::world::{OLDER_MEMBER, World};
 use crate::keeper::{KeeperDuties, KeeperElection, Runs};
-use crate::{KeeperLocation, Rebalancer, Serving, SlotReadiness, Version, WireEnd};
+use crate::{KeeperLocation, Rebalancer, Serving, SlotReadiness, SlotWork, Version, WireEnd};
 
 /// Connections that a process keeps to the database.
 const CONNECTIONS: usize = 2;
@@ -345,6 +345,16 @@ impl Serving for Process {
         Box::pin(async move {
             *self.view.lock() = view;
         })
+    }
+
+    /// Sessions are not simulated.
+    fn work(self: Arc<Self>) -> BoxFuture<'static, SlotWork> {
+        Box::pin(std::future::ready(SlotWork::new()))
+    }
+
+    /// Peer messages are not simulated.
+    fn until_served(self: Arc<Self>, _: Slots) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::ready(()))
     }
 
     /// Stops serving slots, and returns those that have become idle. Sometimes every third slot stays busy, and the rebalancer
