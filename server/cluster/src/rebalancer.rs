@@ -7,6 +7,7 @@
 //! The table entry `KEEPERS` means "whichever run is the keeper". Slots are *spread* over all members unless one has
 //! `cluster.spread` off; then they all go to the keeper. `View::successors` has each slot's successor.
 
+mod busy;
 mod pace;
 mod serving;
 mod state;
@@ -25,6 +26,7 @@ use raft_store::{Error, Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
+use self::busy::{BusySlots, close_timeout};
 use self::pace::Pace;
 pub use self::pace::SlotWork;
 pub use self::serving::Serving;
@@ -36,9 +38,6 @@ use crate::slot_table::{KEEPERS, KEY, Table};
 
 /// How long a home waits for the next homes to serve a batch, before it goes on with the next one.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a batch waits for its busiest slot to become idle. The time doubles after each attempt that moved nothing.
-const CLOSE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
-const CLOSE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 /// A takeover proceeds in *turns* of one second (`TURN`). For this many turns after a home fails, only a slot's successor may
 /// take the slot, because it has the mirrors. In each later turn, one more run may take it, in the slot's order of candidates.
 const SUCCESSOR_TURNS: usize = 3;
@@ -70,12 +69,7 @@ impl Rebalancer {
             election,
             serving: serving.clone(),
             local: tokio::sync::Mutex::default(),
-            handover: tokio::sync::Mutex::new(HandoverState {
-                time_limit: CLOSE_TIMEOUT_MIN,
-                settled: None,
-                busy: Slots::new(),
-                pace: Pace::default(),
-            }),
+            handover: tokio::sync::Mutex::default(),
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
             failed_since: Mutex::default(),
@@ -468,7 +462,6 @@ impl Rebalancer {
     /// Chooses one batch of misplaced slots, and gives it away.
     async fn give_batch(&self) -> BatchOutcome {
         let HandoverState {
-            time_limit,
             settled,
             busy,
             pace,
@@ -477,12 +470,18 @@ impl Rebalancer {
         let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
             return BatchOutcome::NothingToMove;
         };
-        let mut misplaced = self.misplaced(&snapshot);
-        // Slots that were too busy to close earlier go last, or every batch would wait for them again.
-        misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
+        let misplaced = self.misplaced(&snapshot);
         *settled = misplaced.is_empty().then(|| snapshot.clone());
-        let (kept_here, movable) =
-            self.possible_moves(&snapshot, misplaced, &self.local.lock().await.served);
+        if misplaced.is_empty() {
+            *busy = BusySlots::default();
+            return BatchOutcome::NothingToMove;
+        }
+
+        let served = self.local.lock().await.served.clone();
+        let is_reopening = misplaced
+            .iter()
+            .any(|(slot, _)| busy.contains(*slot) && !served.contains(slot));
+        let (kept_here, movable) = self.possible_moves(&snapshot, misplaced, &served);
         if !kept_here.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
             return match self.reassign(&kept_here, &Slots::new()).await {
@@ -492,15 +491,29 @@ impl Rebalancer {
                 false => BatchOutcome::NotMoved,
             };
         }
-        if movable.is_empty() {
-            return BatchOutcome::NothingToMove;
+        if !movable.is_empty() {
+            self.move_batch(movable, busy, pace).await
+        } else if is_reopening {
+            // A shutdown must not leave behind the slots that stayed in its last batch.
+            sleep(RETRY).await;
+            BatchOutcome::NotMoved
+        } else {
+            BatchOutcome::NothingToMove
         }
+    }
 
+    /// Moves as many of these slots as fit into one batch.
+    async fn move_batch(
+        &self,
+        movable: Vec<Slot>,
+        busy: &mut BusySlots,
+        pace: &mut Pace,
+    ) -> BatchOutcome {
         let work = self.serving.clone().work().await;
-        let batch = pace.fill(&movable, &work, self.election.is_leaving());
+        let batch = pace.fill(&busy.next_slots(movable), &work, self.election.is_leaving());
         let began = Instant::now();
-        let closed = self.hand_over(&batch.slots, *time_limit).await;
-        *busy = &(&*busy | &batch.slots) - &closed;
+        let closed = self.hand_over(&batch.slots).await;
+        busy.record(&batch.slots, &closed);
         let (slots, stayed) = (closed.len(), batch.slots.len() - closed.len());
         if closed.is_empty() {
             let ms = began.elapsed().as_millis() as u64;
@@ -509,17 +522,19 @@ impl Rebalancer {
                 ms,
                 "slots are too busy to move; retrying later"
             );
-            *time_limit = CLOSE_TIMEOUT_MAX.min(*time_limit * 2);
             sleep(TURN).await;
             return BatchOutcome::NotMoved;
         }
-        *time_limit = CLOSE_TIMEOUT_MIN;
 
         // A shutdown has no time to rest, and a batch with little work needs none.
         let mut rest = Duration::ZERO;
         if batch.is_full && !self.election.is_leaving() {
             let _ = timeout(ARRIVAL_TIMEOUT, self.serving.clone().until_served(closed)).await;
             rest = pace.adjust(batch.work, began.elapsed());
+        }
+        if stayed > 0 {
+            // A slot is busiest when it has just reopened, because its waiting messages arrive then.
+            rest = rest.max(RETRY);
         }
         let (work, ms) = (batch.work, began.elapsed().as_millis() as u64);
         tracing::info!(
@@ -534,7 +549,8 @@ impl Rebalancer {
 
     /// Closes these slots, so that their sessions are saved, and then writes their new homes to the table. Returns the slots that
     /// were idle within the time limit. The others stay.
-    async fn hand_over(&self, slots: &Slots, time_limit: Duration) -> Slots {
+    async fn hand_over(&self, slots: &Slots) -> Slots {
+        let time_limit = close_timeout(slots);
         let closed = self.serving.clone().close(slots.clone(), time_limit).await;
         let mut local = self.local.lock().await;
         // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
@@ -567,7 +583,7 @@ impl Rebalancer {
         misplaced.collect()
     }
 
-    /// Selects the changes that are possible now: the slots that stay here under a new entry, and those for the next batch.
+    /// Selects the changes that are possible now: the slots that stay here under a new entry, and those that can move.
     fn possible_moves(
         &self,
         snapshot: &ClusterSnapshot,
@@ -576,12 +592,10 @@ impl Rebalancer {
     ) -> (Slots, Vec<Slot>) {
         let (mut kept_here, mut movable) = (Slots::new(), Vec::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
-            // Slots of remote domains are closed differently from those of accounts and rooms, so a batch has only one kind.
-            let is_same_kind = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(snapshot, entry) {
                 Some(target) if target == self.run => _ = kept_here.insert(slot),
-                Some(_) if movable.first().is_none_or(is_same_kind) => movable.push(slot),
-                _ => {}
+                Some(_) => movable.push(slot),
+                None => {}
             }
         }
         (kept_here, movable)

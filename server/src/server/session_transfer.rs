@@ -28,6 +28,10 @@ use tokio::time::{Instant, timeout};
 const PAGE_SIZE: usize = 256;
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
+/// A session that needs longer than this for its inbox has a backlog.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(50);
+/// How long a slot that moves alone stays open for the backlogs of its sessions.
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// Moving a room counts as moving this many sessions: it is stored and loaded, and its occupants report their seats.
 const ROOM_WORK: usize = 2;
 
@@ -172,17 +176,34 @@ pub(crate) async fn drain_sessions(sessions: &[Arc<SessionHandle>]) {
     }
 }
 
-/// Tells a session to stop reading, and waits until it has finished its inbox. A session that cannot move is ended.
-async fn quiesce(handle: &Arc<SessionHandle>, forwarder: Arc<dyn StreamForwarder>) {
+/// Tells a session to stop reading, and waits until it has finished its inbox. Returns whether the session can move.
+async fn stop_reading(handle: &SessionHandle, forwarder: Arc<dyn StreamForwarder>) -> bool {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
     let _ = (handle.mailbox).control(Control::PrepareMove(Box::new(MovePreparation {
         done,
         onward: forwarder,
     })));
-    if can_move.await != Ok(true) {
+    can_move.await == Ok(true)
+}
+
+/// Like [`stop_reading`], but ends a session that cannot move.
+async fn quiesce(handle: &Arc<SessionHandle>, forwarder: Arc<dyn StreamForwarder>) {
+    if !stop_reading(handle, forwarder).await {
         drain_sessions(std::slice::from_ref(handle)).await;
     }
+}
+
+/// Waits for a session's backlog, if it has one, and returns whether it had. The session then still reads nothing. That costs its
+/// client little, because new stanzas would wait behind the backlog anyway.
+async fn finish_backlog(handle: &SessionHandle, forwarder: Arc<dyn StreamForwarder>) -> bool {
+    let mut finished = std::pin::pin!(stop_reading(handle, forwarder));
+    if timeout(IDLE_TIMEOUT, finished.as_mut()).await.is_ok() {
+        let _ = handle.mailbox.control(Control::CancelMove);
+        return false;
+    }
+    let _ = timeout(BACKLOG_TIMEOUT, finished).await;
+    true
 }
 
 /// The work of moving each slot that has sessions or rooms here, in which a session counts as 1.
@@ -200,7 +221,34 @@ pub(crate) fn work_by_slot(parts: &SessionParts) -> BTreeMap<Slot, usize> {
 
 /// Stops serving these slots, and saves their sessions for the next home. Returns the slots that were released. A slot stays if
 /// its sessions or other work do not finish within `time_limit`.
+///
+/// A single slot first stays open until its sessions have worked off their backlogs. In a batch, those would wait for each other.
 pub(crate) async fn give_away(
+    parts: &SessionParts,
+    slots: Slots,
+    time_limit: Duration,
+    forwarder: Arc<dyn StreamForwarder>,
+) -> Slots {
+    if slots.len() > 1 {
+        return close_and_save(parts, slots, time_limit, forwarder).await;
+    }
+
+    let sessions = sessions_of(parts, &slots);
+    let finishing = sessions
+        .iter()
+        .map(|handle| finish_backlog(handle, forwarder.clone()));
+    let had_backlog = join_all(finishing).await;
+    let released = close_and_save(parts, slots, time_limit, forwarder).await;
+    for (handle, had_backlog) in sessions.iter().zip(had_backlog) {
+        if had_backlog && released.is_empty() {
+            let _ = handle.mailbox.control(Control::CancelMove);
+        }
+    }
+    released
+}
+
+/// Takes slots through the steps of a move. Each step drops the slots that are not ready within `time_limit`.
+async fn close_and_save(
     parts: &SessionParts,
     mut slots: Slots,
     time_limit: Duration,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use eider_base::slots::{Slots, View};
 
+use super::busy::BusySlots;
 use super::pace::Pace;
 use crate::placement::ClusterSnapshot;
 
@@ -39,12 +40,10 @@ pub(super) struct LocalState {
 }
 
 /// The state of the task that gives slots away.
+#[derive(Default)]
 pub(super) struct HandoverState {
-    /// How long the next batch may take to become idle.
-    pub time_limit: Duration,
     /// The last snapshot in which there was nothing to give away.
     pub settled: Option<ClusterSnapshot>,
-    /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
-    pub busy: Slots,
+    pub busy: BusySlots,
     pub pace: Pace,
 }
