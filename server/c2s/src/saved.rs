@@ -20,6 +20,7 @@ use eider_core::sessions::joined_rooms::Seats;
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::{Gap, Origin};
 use eider_core::sessions::privacy::Privacy;
+use eider_core::sessions::resends::DuplicateCheck;
 use eider_storage::{AccountId, SavedSession, Timestamp};
 use eider_xmpp::jid::FullJid;
 use eider_xmpp::sasl::Mechanism;
@@ -82,6 +83,9 @@ pub struct Saved {
     /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unsure: bool,
+    /// Whether its messages were not being checked for duplicates. A mirror never has this set.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    expects_no_resends: bool,
     /// Whether the failed home held presence back for the inactive client.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_missed: bool,
@@ -174,6 +178,8 @@ pub struct Restored {
     pub mirrored: Option<Acknowledged>,
     /// Set if its home has recently failed.
     pub orphaned: Option<Orphaned>,
+    /// Whether the previous process knew that the client has nothing to resend.
+    pub expects_no_resends: bool,
     /// The part of its resumption time that has passed.
     pub waited: Duration,
 }
@@ -198,8 +204,10 @@ impl Saved {
         left: Vec<(i64, bool)>,
         orphaned: Option<Orphaned>,
     ) -> Saved {
+        let expects_no_resends = matches!(*handle.resends.lock(), DuplicateCheck::Off);
         Saved {
             is_unsure: orphaned.is_some(),
+            expects_no_resends,
             has_missed: orphaned.is_some_and(|orphaned| orphaned.has_missed),
             sent,
             left,
@@ -246,6 +254,7 @@ impl Saved {
             seats: handle.with_seats(|seats| seats.clone()),
             mirrored: None,
             is_unsure: false,
+            expects_no_resends: false,
             has_missed: false,
             hibernation: Hibernation::of(handle),
             public_rooms: handle.push.public_rooms(),
@@ -316,6 +325,7 @@ pub fn restore(
         sm,
         mechanism,
         debts,
+        expects_no_resends: state.expects_no_resends,
         waited: state
             .hibernation
             .map_or(Duration::ZERO, Hibernation::waited),
@@ -412,6 +422,25 @@ fn restored_delivery(saved: &SavedDelivery) -> Option<Sent> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_whole_session_without_a_duplicate_check_is_restored_without_one() {
+        let full = "a@h/1".parse().expect("a full JID");
+        let handle = SessionHandle::new(full, None, None, eider_base::clock::now(), 1_000);
+        let sm = StreamManagement::new(None, Duration::from_secs(60));
+        let whole = || Saved::whole(&handle, &sm, "PLAIN", (0, 0), Vec::new(), None);
+        let expects_no_resends = |saved: Saved| {
+            let state = serde_json::to_vec(&saved).expect("JSON");
+            restore("id", None, &state, 1_000)
+                .expect("it is read")
+                .expects_no_resends
+        };
+        assert!(expects_no_resends(whole()));
+        assert!(!expects_no_resends(Saved::of(&handle, &sm, "PLAIN")));
+
+        *handle.resends.lock() = DuplicateCheck::for_repeated_request(&handle.bare, Timestamp(0));
+        assert!(!expects_no_resends(whole()));
+    }
 
     /// Mirrors and anonymous sessions are sent in this form to other members, which may run another version.
     #[test]

@@ -134,7 +134,8 @@ fn register(
     // A session that had only just begun may still get resends of its client's earlier messages, so turn on duplicate detection.
     // `uncounted` is the most stanzas that a client resends. The `lineage` in the id names this session and its predecessors.
     let has_handled_few = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
-    if let Some(account) = handle.account.filter(|_| has_handled_few) {
+    let may_resend = has_handled_few && !restored.expects_no_resends;
+    if let Some(account) = handle.account.filter(|_| may_resend) {
         let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
         *handle.resends.lock() =
             (parts.resends).check_for_restored(account, &lineage, Instant::now(), now);
