@@ -598,6 +598,11 @@ impl Rosters {
         self.contacts.remove(&account);
     }
 
+    /// Invalidates the cached contacts on this member, except for the accounts for which `is_current` returns true.
+    pub fn forget_except(&self, is_current: impl Fn(AccountId) -> bool) {
+        self.contacts.retain(|account, _| is_current(*account));
+    }
+
     /// Invalidates all cached contacts on this member.
     pub fn forget_all(&self) {
         self.contacts.clear();

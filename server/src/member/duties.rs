@@ -7,7 +7,7 @@
 //!
 //! Each wire is opened with a *purpose*: one byte for the wire's kind, followed by that kind's parameters.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -234,7 +234,9 @@ impl Member {
             .filter(|slot| !peers.keeps(*slot))
             .collect();
         if !arriving.is_empty() {
-            self.forget_about(core, &arriving);
+            // A member that has just joined was not notified of earlier changes, and a failed one may have sent no notification.
+            let has_slots = previous_view.homes.iter().any(|home| peers.is_own(*home));
+            self.forget_about(core, &arriving, is_handover && has_slots);
             self.restore_sessions(core, &arriving, live_runs).await;
         }
         // Anonymous sessions are not saved in the database. Their old home has sent them directly to this member, which holds
@@ -261,11 +263,24 @@ impl Member {
         slots.contains(&self.peers.slot(bare))
     }
 
-    /// Discards cached data that the previous homes of these slots may have changed.
-    fn forget_about(&self, core: &Core, slots: &Slots) {
+    /// Discards cached data that the previous homes of these slots may have changed. If this member `gets_all_changes`, it keeps
+    /// the shared groups, the set of accounts with push, and the rosters of its own sessions.
+    fn forget_about(&self, core: &Core, slots: &Slots, gets_all_changes: bool) {
         let is_in_slots = |name: &str| self.is_in(slots, name);
-        core.dispatcher.cache.forget_where(is_in_slots);
-        core.dispatcher.rosters.forget_all();
+        if gets_all_changes {
+            let sessions = core.parts.sessions.all();
+            let served: HashSet<_> = sessions
+                .iter()
+                .filter_map(|handle| handle.account)
+                .collect();
+            core.dispatcher.cache.forget_moved(is_in_slots);
+            core.dispatcher
+                .rosters
+                .forget_except(|account| served.contains(&account));
+        } else {
+            core.dispatcher.cache.forget_where(is_in_slots);
+            core.dispatcher.rosters.forget_all();
+        }
         core.extensions.avatars.forget_all();
         core.parts.writer.origin_ids().forget_where(is_in_slots);
         // Expect duplicates, because this member does not know what these accounts have sent recently.

@@ -509,6 +509,12 @@ impl AccountCache {
         self.registered.invalidate();
     }
 
+    /// Invalidates accounts that a live member has handed over. Unlike after a failover, none of its changes were missed.
+    pub fn forget_moved(&self, has_moved: impl Fn(&str) -> bool) {
+        self.note_invalidation();
+        self.cache.retain(|account, _| !has_moved(account.as_str()));
+    }
+
     /// Invalidates the cached accounts on this member for which `is_stale` returns true.
     pub(crate) fn forget_matching(&self, is_stale: impl Fn(&CachedAccount) -> bool) {
         self.note_invalidation();
