@@ -19,6 +19,7 @@ mod forwarded;
 mod gaps;
 mod homes;
 mod idle;
+mod moves;
 mod partitions;
 mod presence;
 mod pubsub;

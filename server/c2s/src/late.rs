@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Mail, Queued};
-use eider_storage::{Error, SavedSession};
+use eider_storage::{Error, SavedSession, TakenSession};
 
 use crate::saved;
 use crate::saved::Saved;
@@ -36,7 +36,7 @@ pub async fn save_late_stanzas(parts: &SessionParts) -> Result<(), Error> {
     let ids: Vec<String> = late.keys().cloned().collect();
     for page in ids.chunks(PAGE) {
         let mut completed = Vec::new();
-        for (session, _) in parts.storage.sessions_take(page).await? {
+        for TakenSession { session, .. } in parts.storage.sessions_take(page).await? {
             if let Some((handle, mail)) = late.remove(&session.id) {
                 completed.extend(append(parts, session, &handle, mail));
             }

@@ -216,7 +216,12 @@ impl Session {
         }
         session.begin_mirror();
         // Messages that arrived during the shutdown are owed, but are not in the saved queue.
-        session.start_catch_up();
+        let is_settled = (session.parts.sessions).with(session.handle.bare.as_str(), |entry| {
+            entry.is_some_and(|entry| entry.ledger.is_settled())
+        });
+        if !is_settled {
+            session.start_catch_up();
+        }
         session.check_host();
         session
     }

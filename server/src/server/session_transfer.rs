@@ -18,7 +18,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::{Control, MovePreparation, StreamForwarder};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_s2s::Federation;
-use eider_storage::{AccountId, Error, Position, SavedSession, Watermark};
+use eider_storage::{AccountId, Error, Position, SavedSession, TakenSession};
 use futures_util::future::join_all;
 use smallvec::smallvec;
 use tokio::sync::oneshot;
@@ -35,17 +35,13 @@ const BACKLOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// Moving a room counts as moving this many sessions: it is stored and loaded, and its occupants report their seats.
 const ROOM_WORK: usize = 2;
 
-/// Sessions that have been removed from the database, and that this process must now serve. Each comes with its account's
-/// `Watermark`, the stored record of the messages that the account has acknowledged.
-pub(crate) type ClaimedSessions = Vec<(SavedSession, Watermark)>;
-
 /// Moves the saved sessions of the wanted accounts from the database into `claimed`, together with those in `mirrored`. If a
 /// session is in both, the saved copy is newer and wins. Progress is kept after an error, so the caller can retry.
 pub(crate) async fn take(
     parts: &SessionParts,
     is_wanted: impl Fn(&str) -> bool,
     mirrored: &mut Vec<SavedSession>,
-    claimed: &mut ClaimedSessions,
+    claimed: &mut Vec<TakenSession>,
 ) -> Result<(), Error> {
     let storage = &parts.storage;
     let saved = storage.sessions_saved().await?.into_iter();
@@ -65,12 +61,12 @@ pub(crate) async fn take(
 }
 
 /// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Returns the number that have not expired.
-pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> usize {
+pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: Vec<TakenSession>) -> usize {
     let now = clock::timestamp();
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let unexpired = claimed
         .iter()
-        .filter(|(saved, _)| saved.expires_at > now)
+        .filter(|taken| taken.session.expires_at > now)
         .count();
     // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the other
     // sessions have seen their presence. They then end like any session whose client does not return, so their unavailable presence
@@ -79,7 +75,9 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> us
         return 0;
     }
     let (mut sessions, mut acknowledged) = (Vec::new(), HashMap::<AccountId, Acknowledged>::new());
-    for (saved, watermark) in claimed {
+    let mut may_be_owed = HashSet::new();
+    for taken in claimed {
+        let saved = taken.session;
         let Some(mut restored) =
             saved::restore(&saved.id, Some(saved.account), &saved.state, limit)
         else {
@@ -92,8 +90,11 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> us
         }
         // Combine the account's acknowledgements from the database with those that its mirrors know.
         let known = acknowledged.entry(saved.account).or_default();
-        known.add(bind::acknowledged(&watermark));
+        known.add(bind::acknowledged(&taken.watermark));
         known.add(restored.mirrored.clone().unwrap_or_default());
+        if !taken.is_owed_nothing {
+            may_be_owed.insert(saved.account);
+        }
         sessions.push((saved, restored));
     }
     // If two sessions have the same full JID, the first to register wins. The mirrored one is older, so it goes last.
@@ -102,11 +103,28 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> us
     sessions.retain(|(saved, restored)| {
         register(parts, &saved.id, restored, &acknowledged[&saved.account])
     });
-    for (_, restored) in sessions {
+    for (saved, restored) in sessions {
+        if !may_be_owed.contains(&saved.account) {
+            skip_catch_up(parts, &restored.handle);
+        }
         let session = Session::restored(parts.clone(), restored);
         tasks::spawn(bind::run(parts.clone(), session));
     }
     unexpired
+}
+
+/// Spares a restored session the catch-up, because its account was owed nothing when the session was taken. That still holds only
+/// if its slot has been closed since then, which is never so on a single server.
+fn skip_catch_up(parts: &SessionParts, handle: &SessionHandle) {
+    let (peers, account) = (&parts.sessions.peers, handle.bare.as_str());
+    if peers.keeps(peers.slot(account)) {
+        return;
+    }
+    parts.sessions.with(account, |entry| {
+        if let Some(entry) = entry {
+            entry.ledger.found_no_debts();
+        }
+    });
 }
 
 /// Starts anonymous sessions that moved here with their slots. Their streams are forwarded afterwards.

@@ -144,7 +144,7 @@ pub use roster::{
     Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, SharedContact,
     Subscription,
 };
-pub use sessions::{SavedSession, SavedSessions, SessionRecord};
+pub use sessions::{SavedSession, SavedSessions, SessionRecord, TakenSession};
 pub use sqlite::reserve::release_disk_reserve;
 pub use sqlite::salvage::salvage;
 pub use stored_hosts::{

@@ -18,6 +18,18 @@ pub struct SavedSession {
     pub expires_at: Timestamp,
 }
 
+/// Delivery debts are looked for in fewer than this many rows above the watermark. If there are more, some may be owed.
+pub(crate) const DEBT_CHECK_ROWS: i64 = 64;
+
+/// A session that has been removed from the database, with the state of its account's archive at that moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TakenSession {
+    pub session: SavedSession,
+    pub watermark: Watermark,
+    /// Whether the archive certainly has no delivery debt above the watermark.
+    pub is_owed_nothing: bool,
+}
+
 /// The record of a session that remote contacts or rooms see as available. It survives a crash, so that the restarted server or
 /// the member that takes over can send the session's unavailable presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,9 +59,8 @@ pub trait SavedSessions: Sql {
         Ok(saved.into_iter().flatten().collect())
     }
 
-    /// Deletes and returns these sessions in one transaction, so that each is taken only once. Each comes with its account's
-    /// watermark.
-    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error>;
+    /// Deletes and returns these sessions in one transaction, so that each is taken only once.
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error>;
 
     /// Writes the records in `kept` and deletes those in `removed`, in one transaction. Each key may occur only once.
     async fn session_records_set(

@@ -295,6 +295,12 @@ impl Ledger {
         true
     }
 
+    /// Completes the ledger without a catch-up. Storage must have had no debt above the stored state, at a time since which
+    /// nothing could be committed for the account.
+    pub fn found_no_debts(&mut self) {
+        self.complete = true;
+    }
+
     /// Whether the account is certainly owed nothing.
     pub fn is_settled(&self) -> bool {
         self.complete && self.unpaid.is_empty()

@@ -3,11 +3,13 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::archive_scan::newest_row_watermark;
 use super::{Postgres, get};
 use crate::codec::decode_watermark;
+use crate::sessions::DEBT_CHECK_ROWS;
 use crate::values::joined;
-use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
+use crate::{
+    AccountId, Error, SavedSession, SavedSessions, SessionRecord, TakenSession, Timestamp,
+};
 
 fn session(row: &PgRow) -> Result<SavedSession, Error> {
     let state: Vec<u8> = get(row, 2)?;
@@ -40,20 +42,29 @@ impl SavedSessions for Postgres {
         self.write(statement).await.map(drop)
     }
 
-    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
-        let sql = concat!(
-            "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1)
-             RETURNING id, account, state, expires_at)
-             SELECT t.id, t.account, t.state, t.expires_at, coalesce(greatest(o.acked_up_to, ",
-            newest_row_watermark!(),
-            "), 0), coalesce(o.acked_above, '')
-             FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account ORDER BY t.id"
-        );
-        let rows = self.write(sqlx::query(sql).bind(ids)).await?;
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error> {
+        // The newest row encodes a watermark too (`newest_row_watermark`). Most accounts have no row above theirs, and need no
+        // second scan. The flag 2 marks a delivery debt.
+        let sql = "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1) RETURNING id, account, state, expires_at),
+                   known AS MATERIALIZED (SELECT t.*, o.acked_above, coalesce(n.pos, 0) AS newest,
+                   coalesce(greatest(o.acked_up_to, n.pos - nullif(n.flags >> 3, 0)), 0) AS acked_up_to
+                   FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account
+                   LEFT JOIN LATERAL archive_newest(t.account) n ON true)
+                   SELECT k.id, k.account, k.state, k.expires_at, k.acked_up_to, coalesce(k.acked_above, ''),
+                   CASE WHEN k.newest <= k.acked_up_to THEN true ELSE
+                   (SELECT count(*) < $2 AND count(*) FILTER (WHERE a.flags & 2 = 2) = 0
+                   FROM archive_scan(k.account, k.acked_up_to, k.newest + 1, false, $2) a) END
+                   FROM known k ORDER BY k.id";
+        let rows = self
+            .write(sqlx::query(sql).bind(ids).bind(DEBT_CHECK_ROWS))
+            .await?;
         rows.iter()
             .map(|row| {
-                let watermark = decode_watermark(get(row, 4)?, get(row, 5)?)?;
-                Ok((session(row)?, watermark))
+                Ok(TakenSession {
+                    session: session(row)?,
+                    watermark: decode_watermark(get(row, 4)?, get(row, 5)?)?,
+                    is_owed_nothing: get(row, 6)?,
+                })
             })
             .collect()
     }

@@ -1,12 +1,16 @@
 //! Saved stream-management sessions, and session records, on SQLite.
 
 use async_trait::async_trait;
-use rusqlite::{Row, params};
+use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, blob, execute};
 use crate::codec::{decode_watermark, newest_row_watermark};
+use crate::sessions::DEBT_CHECK_ROWS;
 use crate::values::joined;
-use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
+use crate::{
+    AccountId, Error, Position, RowFlags, SavedSession, SavedSessions, SessionRecord, TakenSession,
+    Timestamp,
+};
 
 fn session(row: &Row<'_>) -> rusqlite::Result<SavedSession> {
     Ok(SavedSession {
@@ -15,6 +19,18 @@ fn session(row: &Row<'_>) -> rusqlite::Result<SavedSession> {
         state: blob(row, 2)?.into(),
         expires_at: Timestamp(row.get(3)?),
     })
+}
+
+fn is_owed_nothing(
+    connection: &Connection,
+    account: AccountId,
+    acked_up_to: Position,
+) -> Result<bool, Error> {
+    let sql = "SELECT flags FROM archive WHERE owner = ?1 AND pos > ?2 ORDER BY pos LIMIT ?3";
+    let values = params![account.0, acked_up_to.0, DEBT_CHECK_ROWS];
+    let flags: Vec<i16> = all(connection, sql, values, |row| row.get(0))?;
+    let has_debt = flags.iter().any(|flags| flags & RowFlags::DEBT != 0);
+    Ok(!has_debt && (flags.len() as i64) < DEBT_CHECK_ROWS)
 }
 
 #[async_trait]
@@ -37,7 +53,7 @@ impl SavedSessions for Sqlite {
         .await
     }
 
-    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
+    async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error> {
         let select = concat!(
             "SELECT s.id, s.account, s.state, s.expires_at, max(o.acked_up_to, coalesce(",
             newest_row_watermark!(),
@@ -60,7 +76,16 @@ impl SavedSessions for Sqlite {
             taken
                 .into_iter()
                 .map(|(session, up_to, above)| {
-                    Ok((session, decode_watermark(up_to.unwrap_or(0), &above)?))
+                    let watermark = decode_watermark(up_to.unwrap_or(0), &above)?;
+                    Ok(TakenSession {
+                        is_owed_nothing: is_owed_nothing(
+                            connection,
+                            session.account,
+                            watermark.acked_up_to,
+                        )?,
+                        session,
+                        watermark,
+                    })
                 })
                 .collect()
         })

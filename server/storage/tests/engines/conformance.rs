@@ -255,7 +255,7 @@ macro_rules! conformance {
             rooms::concurrent_changes_of_occupants_stay_in_their_rooms,
             rooms::lists_of_rooms, rooms::a_sweep_reaches_every_destroyed_room, rooms::accounts_and_rooms,
             rooms::a_sweep_forgets_occupants_who_were_strangers, rooms::the_rooms_of_an_account,
-            sessions::records_are_as_last_written,
+            sessions::records_are_as_last_written, sessions::taken_with_whether_anything_is_owed,
             sessions::taken_once, sessions::taken_with_watermark, sessions::taken_with_the_watermark_of_archive_rows,
             uploads::upload_life, uploads::uploads_of_a_day, uploads::old_files_make_room, uploads::files_go_with_their_account,
             uploads::files_are_listed_and_expired, uploads::the_oldest_files_are_evicted,

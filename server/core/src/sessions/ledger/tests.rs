@@ -264,3 +264,17 @@ fn debts_left_in_storage_do_not_overflow_the_ledger() {
     assert_eq!(ledger.drops(), 0);
     assert!(ledger.claim(Position(1), 2, ALL_CONNECTED));
 }
+
+#[test]
+fn a_ledger_that_found_no_debts_needs_no_read_and_no_write() {
+    let mut ledger = Ledger::new(Acknowledged::from_numbers(4, &[]));
+    ledger.found_no_debts();
+    assert!(ledger.is_settled() && !ledger.has_unserved(ALL_CONNECTED));
+    assert_eq!(ledger.take_dirty(), None);
+
+    assert!(!ledger.is_paid(Position(7)));
+    ledger.add(Position(7), held_by(1));
+    assert_eq!(ledger.up_to(), Position(6));
+    ledger.release(1);
+    assert!(ledger.has_unserved(ALL_CONNECTED));
+}

@@ -84,6 +84,37 @@ pub async fn taken_with_the_watermark_of_archive_rows(bench: &mut Bench) {
     assert_eq!(take_all(s.as_ref()).await, [(saved, from_rows)]);
 }
 
+pub async fn taken_with_whether_anything_is_owed(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let store = |flags: RowFlags| {
+        let rows = vec![row(alice, 0, "bob@example.org", flags, at_second(1))];
+        async move { s.archive_commit(commit_of("m", rows)).await.unwrap() }
+    };
+    let is_owed_nothing = || async move {
+        s.sessions_save(&[session("s", alice, 10)]).await.unwrap();
+        s.sessions_take(&["s".to_owned()]).await.unwrap()[0].is_owed_nothing
+    };
+
+    assert!(is_owed_nothing().await, "the archive is empty");
+    store(SENT).await;
+    assert!(is_owed_nothing().await, "a sent message is no debt");
+    store(UNARCHIVED_DEBT).await;
+    assert!(!is_owed_nothing().await, "the newest row is a debt");
+    store(SENT).await;
+    assert!(!is_owed_nothing().await, "an earlier row is a debt");
+    super::debts::acknowledge(s, alice, 2, &[]).await;
+    assert!(is_owed_nothing().await, "the debt is paid");
+
+    for _ in 0..70 {
+        store(SENT).await;
+    }
+    store(ARCHIVED_DEBT).await;
+    assert!(!is_owed_nothing().await, "a debt follows many other rows");
+    super::debts::acknowledge(s, alice, 74, &[]).await;
+    assert!(is_owed_nothing().await, "the newest row is paid");
+}
+
 pub fn record(account: AccountId, resource: &str, directed: &[&str]) -> SessionRecord {
     SessionRecord {
         account,
@@ -123,5 +154,9 @@ pub async fn take_all(storage: &dyn eider_storage::Storage) -> Vec<(SavedSession
     let saved = storage.sessions_saved().await.unwrap();
     assert!(saved.iter().all(|(_, account)| account.contains('@')));
     let ids: Vec<String> = saved.into_iter().map(|(id, _)| id).collect();
-    storage.sessions_take(&ids).await.unwrap()
+    let taken = storage.sessions_take(&ids).await.unwrap();
+    taken
+        .into_iter()
+        .map(|taken| (taken.session, taken.watermark))
+        .collect()
 }
