@@ -8,6 +8,7 @@
 //! `cluster.spread` off; then they all go to the keeper. `View::successors` has each slot's successor.
 
 mod busy;
+mod handover;
 mod pace;
 mod serving;
 mod state;
@@ -18,7 +19,6 @@ use std::time::Duration;
 
 use eider_base::retry;
 use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use raft_store::ids::{Incarnation, MemberId, Revision};
 use raft_store::watch::Event;
@@ -26,18 +26,14 @@ use raft_store::{Error, Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::busy::{BusySlots, close_timeout};
-use self::pace::Pace;
 pub use self::pace::SlotWork;
 pub use self::serving::Serving;
-use self::state::{BatchOutcome, HandoverState, HomeHealth, LocalState};
+use self::state::{HandoverState, HomeHealth, LocalState};
 use crate::keeper::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
 use crate::keeper_record::{KeeperLocation, State};
 use crate::placement::{ClusterSnapshot, LiveRun};
 use crate::slot_table::{KEEPERS, KEY, Table};
 
-/// How long a home waits for the next homes to serve a batch, before it goes on with the next one.
-const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// A takeover proceeds in *turns* of one second (`TURN`). For this many turns after a home fails, only a slot's successor may
 /// take the slot, because it has the mirrors. In each later turn, one more run may take it, in the slot's order of candidates.
 const SUCCESSOR_TURNS: usize = 3;
@@ -397,48 +393,6 @@ impl Rebalancer {
         slots.filter(is_claimable).collect()
     }
 
-    /// Gives away misplaced slots whenever there are any.
-    async fn balance(self: Arc<Self>) {
-        while !self.election.is_leaving() {
-            match self.give_batch().await {
-                BatchOutcome::Moved { rest } => sleep(rest).await,
-                // Wait until `follow` has read the next snapshot.
-                BatchOutcome::NotMoved | BatchOutcome::NothingToMove => {
-                    self.wake_balance.notified().await
-                }
-            }
-        }
-    }
-
-    /// Prepares for shutdown: this run takes no more slots, and gives away those that other members can take.
-    pub fn leave(&self, time_limit: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let deadline = Instant::now() + time_limit;
-            self.election.set_leaving();
-            let giving_away = async {
-                let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
-                let mark_leaving = |table: &mut Table| _ = table.leaving.insert(self.run);
-                if snapshot.is_some_and(|snapshot| snapshot.live_runs.len() > 1)
-                    && self.change(STORE_TIMEOUT, mark_leaving).await
-                {
-                    while Instant::now() < deadline
-                        && self.give_batch().await != BatchOutcome::NothingToMove
-                    {
-                    }
-                }
-                // Wait for a batch that `balance` is still moving.
-                drop(self.handover.lock().await);
-            };
-            // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
-            // applied.
-            if timeout(time_limit + TURN, giving_away).await.is_err() {
-                tracing::warn!(
-                    "timed out moving slots; other members will take them over after this one exits"
-                );
-            }
-        })
-    }
-
     /// The ids of the other live members that are not shutting down.
     pub fn staying(&self) -> Vec<MemberId> {
         let Some(snapshot) = self.snapshot() else {
@@ -457,173 +411,5 @@ impl Rebalancer {
             let mark_fenced = |table: &mut Table| _ = table.fenced.insert(self.run);
             self.change(TURN, mark_fenced).await;
         }
-    }
-
-    /// Chooses one batch of misplaced slots, and gives it away.
-    async fn give_batch(&self) -> BatchOutcome {
-        let HandoverState {
-            settled,
-            busy,
-            pace,
-        } = &mut *self.handover.lock().await;
-        // `settled` is the last snapshot in which there was nothing to give away.
-        let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
-            return BatchOutcome::NothingToMove;
-        };
-        let misplaced = self.misplaced(&snapshot);
-        *settled = misplaced.is_empty().then(|| snapshot.clone());
-        if misplaced.is_empty() {
-            *busy = BusySlots::default();
-            return BatchOutcome::NothingToMove;
-        }
-
-        let served = self.local.lock().await.served.clone();
-        let is_reopening = misplaced
-            .iter()
-            .any(|(slot, _)| busy.contains(*slot) && !served.contains(slot));
-        let (kept_here, movable) = self.possible_moves(&snapshot, misplaced, &served);
-        if !kept_here.is_empty() {
-            // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
-            return match self.reassign(&kept_here, &Slots::new()).await {
-                true => BatchOutcome::Moved {
-                    rest: Duration::ZERO,
-                },
-                false => BatchOutcome::NotMoved,
-            };
-        }
-        if !movable.is_empty() {
-            self.move_batch(movable, busy, pace).await
-        } else if is_reopening {
-            // A shutdown must not leave behind the slots that stayed in its last batch.
-            sleep(RETRY).await;
-            BatchOutcome::NotMoved
-        } else {
-            BatchOutcome::NothingToMove
-        }
-    }
-
-    /// Moves as many of these slots as fit into one batch.
-    async fn move_batch(
-        &self,
-        movable: Vec<Slot>,
-        busy: &mut BusySlots,
-        pace: &mut Pace,
-    ) -> BatchOutcome {
-        let work = self.serving.clone().work().await;
-        let batch = pace.fill(&busy.next_slots(movable), &work, self.election.is_leaving());
-        let began = Instant::now();
-        let closed = self.hand_over(&batch.slots).await;
-        busy.record(&batch.slots, &closed);
-        let (slots, stayed) = (closed.len(), batch.slots.len() - closed.len());
-        if closed.is_empty() {
-            let ms = began.elapsed().as_millis() as u64;
-            tracing::warn!(
-                busy = stayed,
-                ms,
-                "slots are too busy to move; retrying later"
-            );
-            sleep(TURN).await;
-            return BatchOutcome::NotMoved;
-        }
-
-        // A shutdown has no time to rest, and a batch with little work needs none.
-        let mut rest = Duration::ZERO;
-        if batch.is_full && !self.election.is_leaving() {
-            let _ = timeout(ARRIVAL_TIMEOUT, self.serving.clone().until_served(closed)).await;
-            rest = pace.adjust(batch.work, began.elapsed());
-        }
-        if stayed > 0 {
-            // A slot is busiest when it has just reopened, because its waiting messages arrive then.
-            rest = rest.max(RETRY);
-        }
-        let (work, ms) = (batch.work, began.elapsed().as_millis() as u64);
-        tracing::info!(
-            slots,
-            busy = stayed,
-            work,
-            ms,
-            "moved slots to other members"
-        );
-        BatchOutcome::Moved { rest }
-    }
-
-    /// Closes these slots, so that their sessions are saved, and then writes their new homes to the table. Returns the slots that
-    /// were idle within the time limit. The others stay.
-    async fn hand_over(&self, slots: &Slots) -> Slots {
-        let time_limit = close_timeout(slots);
-        let closed = self.serving.clone().close(slots.clone(), time_limit).await;
-        let mut local = self.local.lock().await;
-        // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
-        while !self.reassign(slots, &closed).await {}
-        local.served.retain(|slot| !slots.contains(slot));
-        local.view_snapshot = None;
-        drop(local);
-
-        // `follow` reopens the slots that stayed here.
-        self.wake_follow.notify_one();
-        closed
-    }
-
-    /// The run that a table entry stands for, if it is alive and reachable.
-    fn target(&self, snapshot: &ClusterSnapshot, entry: Run) -> Option<Run> {
-        let target = match entry {
-            KEEPERS => snapshot.keeper,
-            run => run,
-        };
-        let is_reached = target == self.run || self.election.link(target).is_some();
-        (is_reached && snapshot.live_runs.contains_key(&target)).then_some(target)
-    }
-
-    /// This run's slots whose table entry should change, each with the desired entry.
-    fn misplaced(&self, snapshot: &ClusterSnapshot) -> Vec<(Slot, Run)> {
-        let candidates = snapshot.candidates();
-        let own_slots = Slot::movable().filter(|slot| snapshot.home(*slot) == self.run);
-        let wanted = own_slots.map(|slot| (slot, candidates.wanted(slot)));
-        let misplaced = wanted.filter(|(slot, wanted)| *wanted != snapshot.table.entry(*slot));
-        misplaced.collect()
-    }
-
-    /// Selects the changes that are possible now: the slots that stay here under a new entry, and those that can move.
-    fn possible_moves(
-        &self,
-        snapshot: &ClusterSnapshot,
-        wanted: Vec<(Slot, Run)>,
-        served: &Slots,
-    ) -> (Slots, Vec<Slot>) {
-        let (mut kept_here, mut movable) = (Slots::new(), Vec::new());
-        for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
-            match self.target(snapshot, entry) {
-                Some(target) if target == self.run => _ = kept_here.insert(slot),
-                Some(_) => movable.push(slot),
-                None => {}
-            }
-        }
-        (kept_here, movable)
-    }
-
-    /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
-    /// failed.
-    async fn reassign(&self, slots: &Slots, closed: &Slots) -> bool {
-        let Some((mut snapshot, revision)) = self.read_snapshot() else {
-            sleep(RETRY).await;
-            return false;
-        };
-        let may_reassign = |(slot, entry): &(Slot, Run)| {
-            let target = self.target(&snapshot, *entry);
-            let is_allowed =
-                target.is_some_and(|target| closed.contains(slot) || target == self.run);
-            snapshot.home(*slot) == self.run && is_allowed
-        };
-        let candidates = snapshot.candidates();
-        let wanted = slots.iter().map(|slot| (*slot, candidates.wanted(*slot)));
-        let wanted: Vec<_> = wanted.filter(may_reassign).collect();
-
-        for slot in closed {
-            snapshot.table.close_counts.increment(*slot);
-        }
-        for (slot, entry) in wanted {
-            snapshot.table.homes[slot.index()] = entry;
-        }
-        self.write(snapshot, revision).await
     }
 }
