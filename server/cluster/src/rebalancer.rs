@@ -10,6 +10,7 @@
 mod busy;
 mod handover;
 mod pace;
+mod precedence;
 mod serving;
 mod state;
 

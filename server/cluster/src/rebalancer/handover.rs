@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Rebalancer;
 use super::busy::{BusySlots, close_timeout};
 use super::pace::Pace;
+use super::precedence::{Precedence, slots_ahead};
 use super::state::{BatchOutcome, HandoverState};
 use crate::keeper::{RETRY, STORE_TIMEOUT, TURN};
 use crate::placement::ClusterSnapshot;
@@ -67,6 +68,7 @@ impl Rebalancer {
             settled,
             busy,
             pace,
+            precedence,
         } = &mut *self.handover.lock().await;
         // `settled` is the last snapshot in which there was nothing to give away.
         let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
@@ -76,7 +78,11 @@ impl Rebalancer {
         *settled = misplaced.is_empty().then(|| snapshot.clone());
         if misplaced.is_empty() {
             *busy = BusySlots::default();
+            *precedence = Precedence::default();
             return BatchOutcome::NothingToMove;
+        }
+        if !self.election.is_leaving() && precedence.must_wait(slots_ahead(&snapshot, self.run)) {
+            return BatchOutcome::NotMoved;
         }
 
         let served = self.local.lock().await.served.clone();

@@ -6,6 +6,7 @@ use eider_base::slots::{Slots, View};
 
 use super::busy::BusySlots;
 use super::pace::Pace;
+use super::precedence::Precedence;
 use crate::placement::ClusterSnapshot;
 
 /// The state of another run that has slots.
@@ -24,7 +25,7 @@ pub(super) enum BatchOutcome {
     Moved {
         rest: Duration,
     },
-    /// The slots were busy, or the slot table could not be written.
+    /// The slots were busy, other homes go first, or the slot table could not be written.
     NotMoved,
     NothingToMove,
 }
@@ -46,4 +47,5 @@ pub(super) struct HandoverState {
     pub settled: Option<ClusterSnapshot>,
     pub busy: BusySlots,
     pub pace: Pace,
+    pub precedence: Precedence,
 }
