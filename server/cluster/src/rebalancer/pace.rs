@@ -18,6 +18,8 @@ const WORK_MIN: usize = 100;
 const WORK_MAX: usize = 800;
 /// The lowest limit in a shutdown, which disconnects the clients of all slots that have not moved by its deadline.
 const WORK_MIN_LEAVING: usize = 400;
+/// A shutdown's batch may have one part in this many of the remaining work, because each batch takes time however small it is.
+const LEAVING_PARTS: usize = 4;
 const TARGET_PAUSE: Duration = Duration::from_millis(200);
 const REST_MAX: Duration = Duration::from_secs(2);
 
@@ -46,7 +48,8 @@ impl Pace {
     /// Takes the first of these slots, up to the limit on work. A slot that exceeds the limit shares its batch with no other work.
     pub fn fill(&self, slots: &[Slot], work: &SlotWork, is_leaving: bool) -> Batch {
         let limit = if is_leaving {
-            self.work_limit.max(WORK_MIN_LEAVING)
+            let part = work.values().sum::<usize>() / LEAVING_PARTS;
+            self.work_limit.max(WORK_MIN_LEAVING).max(part)
         } else {
             self.work_limit
         };
@@ -115,6 +118,22 @@ mod tests {
     fn a_shutdown_moves_large_batches_however_slow_the_last_one_was() {
         let mut pace = Pace::default();
         pace.adjust(100, Duration::from_secs(5));
-        assert_eq!(next(&pace, 5, true).work, WORK_MIN_LEAVING);
+        let slots: Vec<Slot> = Slot::of_names().take(200).collect();
+        let work: SlotWork = slots.iter().map(|slot| (*slot, 5)).collect();
+        assert_eq!(pace.fill(&slots, &work, true).work, WORK_MIN_LEAVING);
+    }
+
+    #[test]
+    fn a_shutdown_needs_few_batches_for_many_sessions() {
+        let slots = Slot::of_names().take(1_000);
+        let mut work: SlotWork = slots.map(|slot| (slot, 100)).collect();
+        let mut batches = 0;
+        while !work.is_empty() {
+            let slots: Vec<Slot> = work.keys().copied().collect();
+            let batch = Pace::default().fill(&slots, &work, true);
+            work.retain(|slot, _| !batch.slots.contains(slot));
+            batches += 1;
+        }
+        assert!(batches < 25, "{batches}");
     }
 }
