@@ -1,8 +1,8 @@
 //! Remembers the slots that were too busy to move, and decides which slots are tried next.
 //!
 //! All sessions of a batch wait for its busiest slot. Busy slots are therefore tried after the others and in batches of their own,
-//! and the time limit does not grow. After a batch of which nothing moved, one slot is tried alone. Such a slot may first work off
-//! its backlog while it is still open, so that even a client that never stops sending can move.
+//! and the time limit grows only in a shutdown. After a batch of which nothing moved, one slot is tried alone. Such a slot may
+//! first work off its backlog while it is still open, so that even a client that never stops sending can move.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,15 +13,10 @@ use eider_base::slots::{Slot, Slots};
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The same for a slot that moves alone, and so holds up no other.
 const CLOSE_TIMEOUT_ALONE: Duration = Duration::from_millis(500);
-
-/// The time limit for closing these slots.
-pub(super) fn close_timeout(slots: &Slots) -> Duration {
-    if slots.len() == 1 {
-        CLOSE_TIMEOUT_ALONE
-    } else {
-        CLOSE_TIMEOUT
-    }
-}
+/// The same in a shutdown, which disconnects the clients of the slots that stay.
+const CLOSE_TIMEOUT_LEAVING: Duration = Duration::from_millis(500);
+/// The same in a shutdown, for slots that have stayed before.
+const CLOSE_TIMEOUT_LEAVING_BUSY: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct BusySlots {
@@ -34,6 +29,19 @@ pub(super) struct BusySlots {
 impl BusySlots {
     pub fn contains(&self, slot: Slot) -> bool {
         self.failures.contains_key(&slot)
+    }
+
+    /// The time limit for closing a batch.
+    pub fn close_timeout(&self, batch: &Slots, is_leaving: bool) -> Duration {
+        if is_leaving && batch.iter().any(|slot| self.contains(*slot)) {
+            CLOSE_TIMEOUT_LEAVING_BUSY
+        } else if is_leaving {
+            CLOSE_TIMEOUT_LEAVING
+        } else if batch.len() == 1 {
+            CLOSE_TIMEOUT_ALONE
+        } else {
+            CLOSE_TIMEOUT
+        }
     }
 
     /// Those of the movable slots that may share the next batch, in the order in which they should move.
@@ -86,6 +94,19 @@ mod tests {
         let tried = batches(&[1, 2, 3, 4_100], |slot, size| slot > 2 || size == 1);
         let expected = [vec![1, 2, 3], vec![4_100], vec![1, 2], vec![1], vec![2]];
         assert_eq!(tried, expected);
+    }
+
+    #[test]
+    fn only_a_shutdown_waits_longer_for_slots_that_have_stayed() {
+        let batch: Slots = Slot::of_names().take(2).collect();
+        let mut busy = BusySlots::default();
+        let limits = |busy: &BusySlots| {
+            [false, true].map(|is_leaving| busy.close_timeout(&batch, is_leaving).as_millis())
+        };
+        assert_eq!(limits(&busy), [250, 500]);
+
+        busy.record(&batch, &Slots::new());
+        assert_eq!(limits(&busy), [250, 2_000]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Rebalancer;
-use super::busy::{BusySlots, close_timeout};
+use super::busy::BusySlots;
 use super::pace::Pace;
 use super::precedence::{Precedence, slots_ahead};
 use super::state::{BatchOutcome, HandoverState};
@@ -120,7 +120,8 @@ impl Rebalancer {
         let work = self.serving.clone().work().await;
         let batch = pace.fill(&busy.next_slots(movable), &work, self.election.is_leaving());
         let began = Instant::now();
-        let closed = self.hand_over(&batch.slots).await;
+        let time_limit = busy.close_timeout(&batch.slots, self.election.is_leaving());
+        let closed = self.hand_over(&batch.slots, time_limit).await;
         busy.record(&batch.slots, &closed);
         let (slots, stayed) = (closed.len(), batch.slots.len() - closed.len());
         if closed.is_empty() {
@@ -157,8 +158,7 @@ impl Rebalancer {
 
     /// Closes these slots, so that their sessions are saved, and then writes their new homes to the table. Returns the slots that
     /// were idle within the time limit. The others stay.
-    async fn hand_over(&self, slots: &Slots) -> Slots {
-        let time_limit = close_timeout(slots);
+    async fn hand_over(&self, slots: &Slots, time_limit: Duration) -> Slots {
         let closed = self.serving.clone().close(slots.clone(), time_limit).await;
         let mut local = self.local.lock().await;
         // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
