@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use eider_base::fault::Pause;
-use eider_base::slots::{Run, Slots, View};
+use eider_base::slots::{Run, Slot, Slots, View};
 use eider_base::{slots, tasks};
 use eider_cluster::{KeeperElection, Serving, SlotReadiness, SlotWork, Version, WireEnd};
 use eider_core::peers::{Peers, Pipe, messages};
@@ -235,7 +235,7 @@ impl Member {
             .collect();
         if !arriving.is_empty() {
             // A member that has just joined was not notified of earlier changes, and a failed one may have sent no notification.
-            let has_slots = previous_view.homes.iter().any(|home| peers.is_own(*home));
+            let has_slots = Slot::of_names().any(|slot| peers.is_own(previous_view.home(slot)));
             self.forget_about(core, &arriving, is_handover && has_slots);
             self.restore_sessions(core, &arriving, live_runs).await;
         }
