@@ -33,7 +33,7 @@ const WAIT_MAX: Duration = Duration::from_secs(8);
 /// Additional logins are refused at once.
 const WAITING_MAX: usize = 2_000;
 /// A line of resumptions moves fast, whereas a refused client pauses for longer each time. So they wait longer, and in greater
-/// numbers. The default `login.deadline_seconds` leaves time to finish.
+/// numbers.
 const RESUMPTION_WAIT_MAX: Duration = Duration::from_secs(20);
 const RESUMPTIONS_WAITING_MAX: usize = 10_000;
 /// With this many waiting statements for each connection, a pool hardly ever runs idle.

@@ -277,6 +277,7 @@ impl Negotiation<'_> {
             config: &self.config,
             account,
             peer: self.peer,
+            admission_deadline: Some(self.admission_deadline()),
             attempt: &mut self.attempt,
             stream: Some((&mut self.connection, &mut self.stream_attempts)),
         }

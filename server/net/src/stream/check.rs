@@ -45,6 +45,8 @@ pub struct LoginCheck<'a> {
     pub config: &'a Config,
     pub account: &'a BareJid,
     pub peer: SocketAddr,
+    /// When to stop waiting for the database at the latest; `None` for a web form.
+    pub admission_deadline: Option<Instant>,
     /// The attempt in progress. On a stream, it can span several mechanisms.
     pub attempt: &'a mut Option<Attempt>,
     /// The client's connection and the mechanisms that it has tried; `None` for a web form.
@@ -216,7 +218,11 @@ impl LoginCheck<'_> {
             return Ok(());
         }
         let _waiting = Counted::new(&parts.metrics.logins_waiting);
-        if parts.logins.wait(self.account.as_str(), &pools).await {
+        let time_left = self.admission_deadline.map_or(Duration::MAX, |deadline| {
+            deadline.saturating_duration_since(Instant::now())
+        });
+        let waiting = parts.logins.wait(self.account.as_str(), &pools);
+        if tokio::time::timeout(time_left, waiting).await == Ok(true) {
             return Ok(());
         }
 

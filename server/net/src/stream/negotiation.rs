@@ -150,6 +150,8 @@ pub(super) struct Negotiation<'a> {
     pub registrar: Option<Box<dyn super::Registrar>>,
     /// Whether the client has been sent a registration form, which extends its deadline.
     pub has_form: &'a AtomicBool,
+    /// When the connection was accepted.
+    accepted_at: std::time::Instant,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     tls_mode: Option<TlsMode>,
     /// Counts the connection against its listener's limits for as long as it is open.
@@ -203,6 +205,7 @@ impl<'a> Negotiation<'a> {
             from: None,
             registrar: None,
             has_form,
+            accepted_at: accepted.at,
             tls_mode,
             permit: accepted.connection,
             host: None,
@@ -271,6 +274,14 @@ impl<'a> Negotiation<'a> {
             basis,
             context: std::mem::take(&mut self.context),
         })
+    }
+
+    /// When a login stops waiting for the database: with a sixth of its time left, so that an admitted one can finish. A refused
+    /// one then learns that it should try again, instead of timing out.
+    pub fn admission_deadline(&self) -> std::time::Instant {
+        let allowed = Duration::from_secs(self.config.login.deadline_seconds.into());
+        let extension = CAPTCHA_TIME * u32::from(self.has_form.load(Ordering::Relaxed));
+        self.accepted_at + allowed * 5 / 6 + extension
     }
 
     async fn wait_for_handshake(&mut self) -> Result<(), NegotiationEnd> {

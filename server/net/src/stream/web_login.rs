@@ -165,6 +165,7 @@ impl WebLogin<'_> {
             config,
             account: self.account,
             peer: self.peer,
+            admission_deadline: None,
             attempt,
             stream: None,
         }
