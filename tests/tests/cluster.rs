@@ -24,6 +24,7 @@ mod partitions;
 mod presence;
 mod pubsub;
 mod push;
+mod resends;
 mod rooms;
 mod scaling;
 
