@@ -167,7 +167,9 @@ in
       ];
     };
     # With a threshold, the server expects backups even if the timer never fires.
-    services.eider.settings = mkIf options.backup.enable { alerts.thresholds.backup-overdue = lib.mkDefault 129600; };
+    services.eider.settings = mkIf options.backup.enable {
+      alerts.thresholds.backup-overdue = lib.mkDefault (import ./backup-overdue.nix options.backup.startAt);
+    };
     system.checks = lib.optional (options.checkConfig && canRunProgram) check;
     systemd.packages = [ options.package ];
     systemd.services.eider = {

@@ -158,6 +158,15 @@ in
     && lib.hasSuffix " backup --keep 3 /srv/备份" scheduled.systemd.services.eider-backup.serviceConfig.ExecStart
     && !plain.systemd.timers ? eider-backup
     && !plain.systemd.services ? eider-backup;
+  "the threshold of backup-overdue follows the schedule, unless it is set" =
+    let
+      backup = { enable = true; startAt = "weekly"; };
+      thresholds = config: (fileOf config).alerts.thresholds or { };
+      own.backup-overdue = 60;
+    in
+    thresholds (eider { inherit backup; }) == { backup-overdue = 8 * 86400; }
+    && thresholds (eider { inherit backup; settings.alerts.thresholds = own; }) == own
+    && thresholds plain == { };
   "the backup's unit can be extended" = accepts scheduled;
 
   "the build has the server check the settings, unless that is switched off" =
