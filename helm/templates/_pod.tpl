@@ -16,6 +16,10 @@ env:
   {{- if (.Values.programs).image }}
   - {name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/programs/bin"}
   {{- end }}
+  {{- if and (.Values.backup).schedule (not (get ((.Values.config.alerts).thresholds | default dict) "backup-overdue")) }}
+  {{- /* Not in the ConfigMap, which the pods of an older release also read during an upgrade. They reject an unknown alert. */}}
+  - {name: EIDER_ALERTS__THRESHOLDS__BACKUP-OVERDUE, value: {{ include "eider.backupOverdue" .Values.backup.schedule | quote }}}
+  {{- end }}
   {{- with .Values.pod.container.env }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -24,6 +28,20 @@ envFrom:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{ include "eider.containerLimits" . }}
+{{- end -}}
+
+{{- /* The threshold of `backup-overdue` for a cron schedule. It errs on the long side, to raise no false alert. */ -}}
+{{- define "eider.backupOverdue" -}}
+{{- $schedule := regexReplaceAll `\s+` (trim .) " " | replace "?" "*" -}}
+{{- $hours := mul 367 24 -}}
+{{- if regexMatch `^(@hourly|@daily|@midnight|\S+ \S+ \* \* \*)$` $schedule -}}
+{{- $hours = 36 -}}
+{{- else if regexMatch `^(@weekly|\S+ \S+ \S+ \* ([^*]|\*/)\S*)$` $schedule -}}
+{{- $hours = mul 8 24 -}}
+{{- else if regexMatch `^(@monthly|\S+ \S+ (\*|0?[1-9]|1\d|2[0-8])([-,/]\S+)? \* \*)$` $schedule -}}
+{{- $hours = mul 32 24 -}}
+{{- end -}}
+{{- mul $hours 3600 -}}
 {{- end -}}
 
 {{- define "eider.containerLimits" -}}

@@ -82,8 +82,12 @@ def run_backup_job(release: Release, name: str) -> str:
 
 def check_scheduled_backup(release: Release) -> None:
     with step("the CronJob backs up the running server on its schedule"):
-        before = release.ids()
         add_backup_volume(release)
+        # With a fixed threshold, a new schedule replaces no pod.
+        release.arguments.append("--set=config.alerts.thresholds.backup-overdue=129600")
+        release.upgrade()
+        release.settled()
+        before = release.ids()
         release.upgrade("--set=backup.schedule=* * * * *,backup.uploads=true")
         cron_job = f"/apis/batch/v1/namespaces/{release.namespace}/cronjobs/eider-backup"
         until("a job has succeeded", lambda: release.kubernetes.get(cron_job)["status"].get("lastSuccessfulTime"))
@@ -116,6 +120,7 @@ def check_lost_majority(cluster: Cluster) -> None:
     with step("the CronJob backs up a cluster"):
         add_backup_volume(cluster)
         cluster.upgrade()
+        cluster.settled()
         run_backup_job(cluster, "first")
     with step("two volumes of three are lost: `cluster recover` on the survivor makes a new cluster"):
         cluster.steady()

@@ -104,6 +104,31 @@ def check_integrations(values: Path) -> None:
     refused([*LEAST, "--set=config.hooks[0].name=crm,config.hooks[0].url=http://crm/"], "add `hooks.crm.secret: ")
 
 
+def check_backup_threshold(eider: Path, file: Path) -> None:
+    def threshold(schedule: str, *arguments: str) -> int:
+        """The one that the server takes from its file and its environment."""
+        backup = json.dumps({"schedule": schedule, "volume": {"emptyDir": {}}})
+        other = "--set=config.alerts.thresholds.commits-slow=4321"
+        rendered = run("helm", "template", "eider", CHART, *LEAST, f"--set-json=backup={backup}", other, *arguments)
+        file.write_text(file_in(rendered))
+        variables = [f"{name}={value}" for name, value in re.findall(r'name: (EIDER_ALERTS\S+), value: "(.*)"', rendered)]
+        rules = run("env", *variables, eider, f"--config={file}", "config", "prometheus-rules")
+        assert "4321" in rules, rules
+        return int(re.findall(r"eider_backup_age_seconds.* > (\d+)", rules)[0])
+
+    schedules_by_hours = {
+        36: ["0 3 * * *", "*/30  * ? * *", "@daily"],
+        8 * 24: ["0 3 * * 0", "0 3 * * MON-FRI", "0 3 31 * */2", "@weekly"],
+        32 * 24: ["0 3 1,15 * *", "0 3 */2 * *", "@monthly"],
+        367 * 24: ["0 3 31 * *", "0 3 * 1-6 *", "0 3 * 6 1", "@yearly"],
+    }
+    for hours, schedules in schedules_by_hours.items():
+        for schedule in schedules:
+            assert threshold(schedule) == hours * 3600, schedule
+    assert threshold("@weekly", "--set=config.alerts.thresholds.backup-overdue=60") == 60
+    assert "BACKUP-OVERDUE" not in dry_run()
+
+
 def check_subchart(parent: Path) -> None:
     shutil.copytree(CHART, parent / "charts/eider")
     uses = (f"{{name: eider, version: '*', alias: {alias}, condition: {alias}.enabled}}" for alias in ("staff", "guests"))
@@ -189,6 +214,8 @@ def check(eider: Path, directory: Path) -> None:
         jobs = [one for one in rendered.split("\n---\n") if re.search("(?m)^kind: (Cron)?Job$", one)]
         assert len(jobs) == 2 and "7Gi" in rendered, rendered
         assert all("7Gi" not in job and "activeDeadlineSeconds" in job for job in jobs), jobs
+    with step("the threshold of backup-overdue follows the schedule, unless it is set"):
+        check_backup_threshold(eider, directory / "thresholds.toml")
     with step("the pods' ports, which probes and policy name, and the members' Service follow the options"):
         rendered = run("helm", "template", "eider", CHART, *LEAST, "--set=config.cluster.port=7000,config.listeners.health.port=7001")
         assert "members, containerPort: 7000" in rendered and "health, containerPort: 7001" in rendered
