@@ -14,8 +14,8 @@ pub(super) const UNREACHABLE: Kind = Kind {
     symptom: Symptom::Messages,
     what: "the database cannot be used: {reason}",
     effect: "users cannot log in, and messages bounce with resource-constraint",
-    remedy: "for PostgreSQL, run `psql 'DSN' -c 'select 1'` with the value of storage.dsn; for SQLite, check the \
-             permissions in the data directory",
+    remedy: "for PostgreSQL, run `psql 'DSN' -c 'select 1'` with the value of storage.dsn; for SQLite, check the free \
+             space and the permissions in the data directory; if data is corrupt, see \"A damaged database\" in the manual",
 };
 
 const READ_ONLY: Kind = Kind {

@@ -87,6 +87,8 @@ pub const KINDS: &[&Kind] = &[
 const KEY_ERRORS: [&str; 3] = ["SignatureDoesNotMatch", "AccessDenied", "Forbidden"];
 /// Stores use different codes for an unknown access key, but all their messages contain this text.
 const NO_SUCH_KEY: &str = "access key id";
+/// Part of the server's refusal of an upload that would take the space for messages.
+const NO_SPACE: &str = "not have enough storage space";
 
 /// Warns of a bucket that keeps deleted files. Other checks report a bucket that does not answer.
 pub async fn check_versioning(config: &Config) -> Option<Finding> {
@@ -115,6 +117,13 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
             }
             let endpoint = settings.endpoint.as_deref();
             format!("curl -v {}", endpoint.unwrap_or("https://s3.amazonaws.com"))
+        }
+        Some(UploadPlace::Folder(path)) if reason.contains(NO_SPACE) => {
+            return Finding {
+                effect: "users cannot upload files".to_owned(),
+                remedy: format!("free space on the disk of {}", path.display()),
+                ..NOT_SERVED.finding(&[("reason", reason)])
+            };
         }
         Some(UploadPlace::Folder(path)) => format!("ls -ld {}", path.display()),
         None => "eider status".to_owned(),
