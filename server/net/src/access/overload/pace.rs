@@ -67,7 +67,7 @@ impl Pace {
         true
     }
 
-    /// Counts the TLS handshake of a waiting connection if it is due. Resumptions have a pace of their own, but need handshakes too.
+    /// Counts the TLS handshake of a waiting connection if it is due. Resumptions have their own pace, but need handshakes too.
     pub fn try_handshake(&mut self, is_held: bool, resumption_rate: f64, now: Instant) -> bool {
         if now + SLACK < self.next_handshake_at {
             return false;
