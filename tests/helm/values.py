@@ -108,7 +108,7 @@ def check_backup_threshold(eider: Path, file: Path) -> None:
     def threshold(schedule: str, *arguments: str) -> int:
         """The one that the server takes from its file and its environment."""
         backup = json.dumps({"schedule": schedule, "volume": {"emptyDir": {}}})
-        other = "--set=config.alerts.thresholds.commits-slow=4321"
+        other = "--set=image=eider:0.5.0,config.alerts.thresholds.commits-slow=4321"
         rendered = run("helm", "template", "eider", CHART, *LEAST, f"--set-json=backup={backup}", other, *arguments)
         file.write_text(file_in(rendered))
         variables = [f"{name}={value}" for name, value in re.findall(r'name: (EIDER_ALERTS\S+), value: "(.*)"', rendered)]
@@ -127,6 +127,9 @@ def check_backup_threshold(eider: Path, file: Path) -> None:
             assert threshold(schedule) == hours * 3600, schedule
     assert threshold("@weekly", "--set=config.alerts.thresholds.backup-overdue=60") == 60
     assert "BACKUP-OVERDUE" not in dry_run()
+    # These images may be too old to start with that threshold.
+    for image in ("eider:0.4.0", "eider:latest", "example.org:5000/eider@sha256:5e"):
+        assert threshold("@weekly", f"--set=image={image}") == 36 * 3600, image
 
 
 def check_subchart(parent: Path) -> None:
