@@ -102,6 +102,7 @@ await step("styling, links and right-to-left text are shown as in other apps", a
   const typed = "“www.example.org”, [Https://example.org/a_(b)] example.com/c. javascript:alert(1) photo.zip Done.It is all";
   const links = ["https://www.example.org/", "https://example.org/a_(b)", "https://example.com/c"];
   assert.deepEqual(await found(typed, "a", "href"), links);
+  assert.deepEqual(await found("هل رأيت example.org/d؟ جميل", "a", "href"), ["https://example.org/d"]);
   assert.deepEqual(await found("/me waves", ".text"), [`${NAME} waves`]);
 
   await found("A line that is much longer than the next\nשלום", ".text");

@@ -26,7 +26,7 @@ function trimmed(candidate) {
     const count = (/** @type {string} */ character) => candidate.split(character).length;
     const surplus = Object.fromEntries(Object.keys(OPENING).map((one) => [one, count(one) - count(OPENING[one] ?? '')]));
     let end = candidate.length;
-    while (".,;:!?'’…".includes(candidate[end - 1]) || surplus[candidate[end - 1]]-- > 0) end--;
+    while (".,;:!?'’…،؛؟".includes(candidate[end - 1]) || surplus[candidate[end - 1]]-- > 0) end--;
     return candidate.slice(0, end);
 }
 

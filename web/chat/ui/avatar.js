@@ -14,10 +14,10 @@ export function hueOf(text) {
     return { '--hue': String(HUES[hash % HUES.length]) };
 }
 
-/** @param {string} name */
+/** The non-joiner keeps two Arabic letters from forming a word. @param {string} name */
 function initials(name) {
     const letters = name.split(/\s/).flatMap((word) => word.match(/^[\p{L}\p{N}]/u) ?? []);
-    return (letters.slice(0, 2).join('') || [...name].slice(0, 1).join('')).toUpperCase();
+    return (letters.slice(0, 2).join('\u200C') || [...name].slice(0, 1).join('')).toUpperCase();
 }
 
 /** @param {{address?: string, name: string, isGroup?: boolean, size?: 'small' | 'medium' | 'large'}} props */
