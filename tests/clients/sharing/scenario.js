@@ -197,10 +197,13 @@ await step("a chosen photo waits while he creates a group, and arrives upright, 
   await romeo.press("Send");
   assert.deepEqual((await download(await juliet.sees("img[src$='original.jpg']"))).size, [1800, 2400]);
 });
-await step("her reply shows the photo, and both lose it when he deletes it with its caption", async () => {
-  await juliet.onMessage("In exile", "Reply");
+await step("her reply from the viewer shows the photo and its caption, and both lose them when he deletes them", async () => {
+  await (await juliet.sees("img[src$='exile.jpg']")).click();
+  await juliet.sees(".viewer-caption", "In exile");
+  await juliet.press("Message options", "Reply");
+  await juliet.sees(".composer", "Reply", "In exile");
   await juliet.say("Come back");
-  await romeo.sees(`${MESSAGES}:has(.quote img)`, "Come back");
+  await romeo.sees(`${MESSAGES}:has(.quote img)`, "In exile", "Come back");
   await romeo.onMessage("In exile", "Forward", "Feast", "Send");
   await romeo.open("Feast");
   await romeo.sees(`${MESSAGES}:has(img[src$='exile.jpg'])`, "Forwarded", "In exile");

@@ -5,6 +5,7 @@ import { ComposerNotes, LockButton } from '../encryption/signs.js';
 import { isEncrypted, useEncryption } from '../encryption/state.js';
 import { isEditable } from '../messages/actions.js';
 import { SEND_OPTIONS } from '../messages/forward.js';
+import { captionOf } from '../messages/media.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
 import { Quotation } from '../messages/quotation.js';
 import { useLive } from '../state/live.js';
@@ -130,7 +131,7 @@ export function Composer(props) {
     return html`
         <div class="composer">
             <${ComposerNotes} address=${address} messages=${messages} />
-            ${intent && html`<${IntentBar} kind=${intent.kind} message=${subject} onCancel=${cancel} />`}
+            ${intent && html`<${IntentBar} kind=${intent.kind} message=${subject} messages=${messages} onCancel=${cancel} />`}
             <${FileTray} address=${address} />
             ${isRecording ? html`<${Recorder} ...${recorder} />` : editor}
         </div>
@@ -151,12 +152,13 @@ function SendButton({ isEdit, ...attributes }) {
     `;
 }
 
-/** @param {Intent & {onCancel(): void}} props */
-function IntentBar({ kind, message, onCancel }) {
+/** @param {Intent & {messages: readonly Message[], onCancel(): void}} props */
+function IntentBar({ kind, message, messages, onCancel }) {
+    const quotation = { message, caption: captionOf(message, messages)?.text, title: kind === 'edit' && texts.editMessage };
     return html`
         <div class="intent">
             <${Icon} name=${kind === 'edit' ? 'Pencil' : 'Reply'} label=${texts[kind]} />
-            <div class="quote"><${Quotation} message=${message} title=${kind === 'edit' && texts.editMessage} /></div>
+            <div class="quote"><${Quotation} ...${quotation} /></div>
             <${IconButton} icon="X" label=${texts.cancel} onClick=${onCancel} />
         </div>
     `;

@@ -2,7 +2,7 @@
 
 import { EventLine } from '../groups/events.js';
 import { Bubble } from '../messages/bubble.js';
-import { filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
+import { captionOf, filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
 import { authorOf } from '../state/members.js';
 import { dayName, startOfDay } from '../texts/time.js';
 import { Avatar, hueOf } from '../ui/avatar.js';
@@ -78,14 +78,17 @@ export function rows(messages, { start, end }, firstUnread, shared) {
 
     const tabStop = messages.slice(first, end).filter(({ retracted, event }) => !retracted && !event).at(-1);
     /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] */
-    const bubble = (message, isFirst, caption) => html`
-        <${Bubble}
-            key=${message.key}
-            original=${message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key)}
-            isTabStop=${(caption ?? message) === tabStop}
-            ...${{ message, caption, isFirst, ...shared }}
-        />
-    `;
+    function bubble(message, isFirst, caption) {
+        const original = message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key);
+        return html`
+            <${Bubble}
+                key=${message.key}
+                originalCaption=${original && captionOf(original, messages)?.text}
+                isTabStop=${(caption ?? message) === tabStop}
+                ...${{ message, caption, original, isFirst, ...shared }}
+            />
+        `;
+    }
 
     const views = [];
     for (let index = first, next = first + 1; index < end; index = next++) {

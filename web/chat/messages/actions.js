@@ -65,7 +65,7 @@ async function remove(parts) {
 }
 
 /** @param {MouseEvent} event @param {Message} message @param {Message} [caption] It is shown in the same bubble. */
-export function showMessageMenu(event, message, caption) {
+export function showMessageMenu(event, message, caption, file = filesOf(message)[0]) {
     const { conversation, isOwn, retracted } = message;
     if (retracted) return;
     const { isGroup, left } = summaryOf(conversation);
@@ -73,7 +73,6 @@ export function showMessageMenu(event, message, caption) {
     const written = caption ?? message;
     const text = hasBlockedNickname(message) ? '' : written.text;
     const reactions = parts.flatMap((part) => part.reactions);
-    const [file] = filesOf(message);
     const author = authorOf(message).address ?? '';
     const mayWrite = !obstacleIn(conversation);
     const mayAnswer = mayWrite && isAnswerable(message, isGroup);

@@ -40,13 +40,15 @@ import { MessageText } from './text.js';
  * @property {Message} message
  * @property {Message} [caption] The next message, if that is the text for this one's file.
  * @property {Message} [original] The message that it replies to, if that is loaded.
+ * @property {string} [originalCaption]
  * @property {boolean} isFirst Whether it begins a run of messages by one person.
  * @property {boolean} isTabStop The arrow keys lead from this message to the others.
  */
 
 /** @param {BubbleProps & SharedProps} props */
 export function Bubble(props) {
-    const { message, caption, original, isFirst, isTabStop, timeline, isGroup, mayWrite, members, onShowOriginal } = props;
+    const { message, caption, original, originalCaption, isFirst, isTabStop } = props;
+    const { timeline, isGroup, mayWrite, members, onShowOriginal } = props;
     const { key, isOwn, replyTo, retracted, error } = message;
     const { name, address } = authorOf(message);
     const showsAuthor = isGroup && isFirst && !isOwn;
@@ -73,7 +75,7 @@ export function Bubble(props) {
                     ${message.isForwarded && html`<small class="forwarded"><${Icon} name="Forward" />${texts.forwarded}</small>`}
                     ${replyTo && html`
                         <button class="quote" onClick=${() => onShowOriginal(message)}>
-                            <${Quotation} message=${original} replyTo=${replyTo} />
+                            <${Quotation} message=${original} caption=${originalCaption} replyTo=${replyTo} />
                         </button>
                     `}
                     <${Content} message=${message} caption=${caption} timeline=${timeline} />
@@ -101,7 +103,7 @@ export function Bubble(props) {
             `}
         </article>
     `;
-    return useMemo(draw, [message, caption, original, file, isGroup, isFirst, isTabStop, mayWrite, members, name]);
+    return useMemo(draw, [message, caption, original, originalCaption, file, isGroup, isFirst, isTabStop, mayWrite, members, name]);
 }
 
 /** @param {{message: Message, caption?: Message, timeline: Timeline}} props */

@@ -22,6 +22,9 @@ export const mediaOf = ({ name, type = '' }) => FILE_KINDS.find(({ pattern }) =>
 export const filesOf = (message) =>
     message.file && !hasBlockedNickname(message) ? [message.file, ...(message.moreFiles ?? [])] : [];
 
+/** The separate message that has the text for a file. @param {Message} message @param {readonly Message[]} messages */
+export const captionOf = ({ key, file }, messages) => file && messages.find((other) => other.captionOf === key);
+
 /** Whether it is a photo that the page may load without asking. @param {FileInfo & {url?: string} | undefined} file */
 export const isOwnPhoto = (file) => Boolean(file?.url && isOwnSite(file.url) && mediaOf(file)?.kind === 'photo');
 

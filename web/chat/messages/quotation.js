@@ -11,15 +11,19 @@ import { Preview } from './preview.js';
 
 /** @import { Message } from '../../client/api.js' */
 
-/** @param {{message?: Message, replyTo?: Message['replyTo'], title?: string}} props `replyTo` stands in for a missing message. */
-export function Quotation({ message, replyTo, title }) {
+/**
+ * `replyTo` stands in for a missing message.
+ * @param {{message?: Message, caption?: string, replyTo?: Message['replyTo'], title?: string}} props
+ */
+export function Quotation({ message, caption, replyTo, title }) {
     useLive(client().people.blocked);
     const photo = message && filesOf(message).find(isOwnPhoto);
+    const shown = message && { ...message, text: caption || message.text };
     const quoted = replyTo?.isRetracted ? texts.deleted : replyTo?.text || '…';
     return html`
         <span class="row-text">
             <bdi class="name">${title || (message ? authorOf(message).name : texts.earlierMessage)}</bdi>
-            <span class="detail">${message ? html`<${Preview} message=${message} />` : quoted}</span>
+            <span class="detail">${shown ? html`<${Preview} message=${shown} />` : quoted}</span>
         </span>
         ${photo && html`<${Picture} loading="lazy" link=${photo.url} alt="" />`}
     `;

@@ -1,17 +1,20 @@
 // Shows a chat's photos on the whole screen, one at a time.
 
+import { intentOf } from '../composer/intent.js';
 import { Picture } from '../encryption/files.js';
 import { useEvent, useLive } from '../state/live.js';
 import { authorOf } from '../state/members.js';
 import { texts } from '../texts/texts.js';
 import { clockTime, dayName } from '../texts/time.js';
 import { classes, IconButton } from '../ui/basics.js';
+import { MenuButton } from '../ui/menu.js';
 import { showOverlay } from '../ui/overlays.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useRef, useState } from '../vendor/preact.js';
+import { showMessageMenu } from './actions.js';
 import { showForward } from './forward.js';
-import { filesOf, isOwnPhoto } from './media.js';
-import { copyPhoto, mayCopyPhoto, saveFile } from './saving.js';
+import { captionOf, filesOf, isOwnPhoto } from './media.js';
+import { saveFile } from './saving.js';
 
 /** @import { Timeline } from '../../client/api.js' */
 
@@ -53,6 +56,8 @@ function Viewer({ timeline, first, close }) {
         if (index < 0) close();
         if (index === 0 && hasOlder) timeline.loadOlder().catch(console.warn);
     }, [index, place]);
+    // A reply or an edit needs the composer.
+    useLayoutEffect(() => intentOf(messages[0].conversation).subscribe((intent) => intent && close()), []);
     useEvent(window, 'keydown', (event) => {
         const step = { ArrowLeft: -1, ArrowRight: 1 }[/** @type {KeyboardEvent} */ (event).key];
         const isOnTop = element.current?.parentElement === [...document.querySelectorAll('dialog')].at(-1);
@@ -61,8 +66,9 @@ function Viewer({ timeline, first, close }) {
     if (index < 0) return null;
 
     const { message, file } = photos[index];
-    const written = messages.find(({ captionOf }) => captionOf === message.key) ?? message;
-    const caption = written.text;
+    const caption = captionOf(message, messages);
+    const { text } = caption ?? message;
+    const openMenu = (/** @type {MouseEvent} */ event) => showMessageMenu(event, message, caption, file);
     /** A disabled button would lose the focus. @param {boolean} isPossible @param {() => void} run */
     const when = (isPossible, run) => ({ 'aria-disabled': !isPossible, 'onClick': () => isPossible && run() });
     return html`
@@ -71,13 +77,13 @@ function Viewer({ timeline, first, close }) {
                 <bdi class="name">${authorOf(message).name}</bdi>
                 <span class="detail">${dayName(message.time)}, ${clockTime(message.time)}</span>
             </h2>
-            <${IconButton} icon="Forward" label=${texts.forward} onClick=${() => showForward(message, written)} />
-            ${mayCopyPhoto(file) && html`<${IconButton} icon="Copy" label=${texts.copyPhoto} onClick=${() => copyPhoto(file)} />`}
+            <${IconButton} icon="Forward" label=${texts.forward} onClick=${() => showForward(message, caption)} />
             <${IconButton} icon="Download" label=${texts.download} onClick=${() => attempt(saveFile(file))} />
+            <${MenuButton} label=${texts.messageOptions} onClick=${openMenu} />
             <${IconButton} icon="X" label=${texts.close} autofocus onClick=${close} />
         </div>
         <${Stage} key=${file.url} file=${file} zoom=${zoom} onZoom=${setZoom} onMove=${move} />
-        ${caption && html`<p class="viewer-caption" dir="auto">${caption.slice(0, 300)}</p>`}
+        ${text && html`<p class="viewer-caption" dir="auto">${text.slice(0, 300)}</p>`}
         <div class="bar viewer-tools">
             <${IconButton} icon="ChevronLeft" label=${texts.previousPhoto} ...${when(index > 0, () => move(-1))} />
             <${IconButton} icon="ZoomOut" label=${texts.zoomOut} ...${when(zoom > 1, () => setZoom(zoom / 2))} />
