@@ -372,6 +372,22 @@ await step("the next person creates an account, and sees why a message was not s
   await nurse.press("Discard");
   await nurse.lacks(MESSAGES);
 });
+await step("she removes a stranger from her group by mistake, and he is offered again", async () => {
+  const nurse = juliet;
+  await nurse.press("New chat", "New group");
+  await nurse.fill("Name of the group", "Kitchen");
+  await nurse.press("Create group", "Add members");
+  await nurse.fill("Name or username", ROMEO);
+  await nurse.press(ROMEO, "Add");
+  await nurse.press("Chat options", "Group info");
+  await (await nurse.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
+  await nurse.press("Remove from group", "Remove from group");
+  await nurse.lacks(items("Members"), ROMEO);
+  await nurse.press("Add members", ROMEO, "Add");
+  await nurse.sees(items("Members"), ROMEO);
+  await nurse.press("Delete group", "Delete group");
+  await nurse.lacks("[role=log]");
+});
 await succeed("group", "remove", `Verona@${env.EIDER_HOST}`);
 await configure([]);
 await finish();

@@ -179,6 +179,7 @@ await step("a chosen photo waits while he creates a group, and arrives upright, 
   await romeo.fill("Name of the group", "Feast");
   await romeo.press("Create group");
   await romeo.sees("h2 button", "Feast");
+  await romeo.sees("[role=log] button", "Add members");
   await romeo.lacks(items("Attachments"));
   await (await romeo.sees(`${CHATS} > button`, "Draft:", "exile.jpg")).evaluate((row) => row.click());
   await romeo.say("In exile");
@@ -283,6 +284,9 @@ await step("a username that the search does not know is offered as an address", 
   await romeo.fill("Name or username", "Rosaline");
   await romeo.press(`Try rosaline@${env.EIDER_HOST}`);
   await romeo.sees("h2 button", `rosaline@${env.EIDER_HOST}`);
+  await romeo.press("New chat");
+  await romeo.fill("Name or username", "Frère Laurent");
+  await romeo.press(`Try frere.laurent@${env.EIDER_HOST}`);
 });
 await step("Enter opens the first search result", async () => {
   await romeo.fill("Search", env.EIDER_JULIET);

@@ -1,6 +1,7 @@
 // The form for logging in, and for creating an account if registration is open.
 
 import { register } from '../../client/index.js';
+import { asUsername } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { serverSettings, SOCKET_URL } from '../state/settings.js';
@@ -45,17 +46,6 @@ async function createAccount(address, password) {
     } catch (error) {
         throw hadCaptcha && codeOf(error) === 'not-acceptable' ? new ExplainedError(texts.captchaRefused) : error;
     }
-}
-
-/**
- * An invitation derives the username `bert.olsen` from "Bert Olsen", so the name works here too. No username has a space.
- * @param {string} typed
- */
-function asUsername(typed) {
-    if (!/\S\s+\S/.test(typed)) return typed.trim();
-    const lower = typed.toLowerCase().replace(/ß/g, 'ss').replace(/['’]/g, '').normalize('NFC');
-    const plain = lower.normalize('NFD').replace(/[\u0300-\u036f]/g, '');
-    return (/^[ -~]*$/.test(plain) ? plain : lower).match(/[\p{L}\p{M}\p{N}]+/gu)?.join('.') ?? '';
 }
 
 export function LoginPage() {

@@ -1,5 +1,6 @@
 // The scrolling history of a chat.
 
+import { WaysToAdd } from '../groups/details.js';
 import { UnreadBadge } from '../list/chat-list.js';
 import { useLive, useRedraw } from '../state/live.js';
 import { membersOf, obstacleIn } from '../state/members.js';
@@ -73,6 +74,9 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
                     ${state.hasOlder && html`<${Edge} ...${paging} />`}
                     <${HistoryNotice} state=${state} left=${summary.left} />
                     ${rows(state.messages, paging, firstUnread, shared)}
+                    ${members.length === 1 && !summary.left && html`
+                        <div class="first-steps"><${WaysToAdd} group=${address} /></div>
+                    `}
                     ${state.hasNewer && html`<${Edge} ...${paging} />`}
                 </div>
             </div>

@@ -12,7 +12,7 @@ const kept = new Map();
 session.subscribe(() => kept.clear());
 
 /** @param {string} address */
-function newestTimeline(address) {
+export function newestTimeline(address) {
     const timeline = kept.get(address) ?? client().conversation(address).timeline({ events: true });
     kept.delete(address);
     kept.set(address, timeline);

@@ -75,16 +75,23 @@ function MemberRow({ group, member }) {
 }
 
 /** @param {{group: string}} props */
-function Members({ group }) {
-    const members = useLive(membersOf(group));
-    const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
+export function WaysToAdd({ group }) {
     const mayAdd = useLive(rightsOf(group))?.mayInvite;
     const offersLink = useLive(mayInvite) && mayAdd && isLocal(group);
     return html`
+        ${mayAdd && html`<${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />`}
+        ${offersLink && html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`}
+    `;
+}
+
+/** @param {{group: string}} props */
+function Members({ group }) {
+    const members = useLive(membersOf(group));
+    const { error, isLoading } = useLoaded(() => loadMembers(group), [group]);
+    return html`
         <div class="section">
             <h3>${texts.members}${members.length > 0 && ` (${members.length})`}</h3>
-            ${mayAdd && html`<${ActionRow} icon="UserPlus" label=${texts.addMembers} onClick=${() => showAddMembers(group)} />`}
-            ${offersLink && html`<${ActionRow} icon="Link" label=${texts.inviteByLink} onClick=${() => showInvitation(group)} />`}
+            <${WaysToAdd} group=${group} />
             ${error && html`<p class="problem" role="alert">${explain(error)}</p>`}
             ${
                 isLoading &&

@@ -1,7 +1,8 @@
 // Creates and joins groups, and adds people to them.
 
+import { newestTimeline } from '../conversation/timelines.js';
 import { PeoplePicker } from '../people/finder.js';
-import { typedAddress } from '../state/address.js';
+import { isLocal, typedAddress } from '../state/address.js';
 import { useLive } from '../state/live.js';
 import { loadMembers, membersOf } from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
@@ -96,6 +97,9 @@ function JoinGroup({ group }) {
 function AddMembers({ group, close }) {
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
     const members = useLive(membersOf(group)).map(({ address }) => address);
+    // Somebody who has left may share no other group with the user, and the search would then not find them.
+    const departed = useLive(newestTimeline(group)).messages.flatMap(({ event }) => event?.address ?? []);
+    const suggested = isLocal(group) ? [...new Set(departed)].map((address) => ({ address })) : [];
 
     async function add() {
         await Promise.all(selected.map(({ address }) => client().groups.invite(group, address)));
@@ -106,7 +110,7 @@ function AddMembers({ group, close }) {
 
     return html`
         <${Form} action=${texts.add} onSubmit=${add}>
-            <${PeoplePicker} selected=${selected} onChange=${select} excluded=${members} />
+            <${PeoplePicker} selected=${selected} onChange=${select} suggested=${suggested} excluded=${members} />
         <//>
     `;
 }

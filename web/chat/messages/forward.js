@@ -3,6 +3,7 @@
 import { forwardOptions } from '../encryption/consent.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { PeoplePicker } from '../people/finder.js';
+import { obstacleIn } from '../state/members.js';
 import { client } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { texts } from '../texts/texts.js';
@@ -32,7 +33,8 @@ export function showForward(first, caption = first) {
 /** @param {{message: Message, close(): void}} props */
 function Forward({ message, close }) {
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
-    const chats = client().conversations.get()?.filter(({ left, address }) => !left && address.includes('@'));
+    const chats = client().conversations.get()?.filter(({ address }) => !obstacleIn(address) && address.includes('@'));
+    const choice = { suggested: chats, excluded: client().people.blocked.get(), label: texts.chats };
 
     async function send() {
         if (selected.length === 0) throw new ExplainedError(texts.chooseChat);
@@ -49,7 +51,7 @@ function Forward({ message, close }) {
 
     return html`
         <${Form} action=${texts.send} onSubmit=${send}>
-            <${PeoplePicker} selected=${selected} onChange=${select} chats=${chats} excluded=${client().people.blocked.get()} />
+            <${PeoplePicker} selected=${selected} onChange=${select} ...${choice} />
         <//>
     `;
 }

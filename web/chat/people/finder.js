@@ -1,6 +1,6 @@
 // Finds people by name or address, to write to them or to select them.
 
-import { domainOf, isAddress, typedAddress } from '../state/address.js';
+import { asUsername, domainOf, isAddress, typedAddress } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
 import { matchesName, nameOf } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
@@ -54,12 +54,12 @@ export function PeopleList({ people, onOpen }) {
 }
 
 /**
- * The server does not reveal who has an account, so a word that could be a username is offered as an address.
+ * The server does not reveal who has an account, so the username that the query could mean is offered as an address.
  * @param {{query: string, isLoading: boolean, onTry(address: string): void}} props
  */
 export function NobodyFound({ query, isLoading, onTry }) {
     if (isLoading) return html`<${Spinner} />`;
-    const address = `${typedAddress(query)}@${domainOf(client().address)}`;
+    const address = `${asUsername(typedAddress(query))}@${domainOf(client().address)}`;
     return html`
         <${Placeholder} icon="Search" text=${query ? texts.nobodyFound : texts.typeName}>
             ${isAddress(address) && html`
@@ -76,12 +76,13 @@ export function NobodyFound({ query, isLoading, onTry }) {
  * @param {Found[]} props.selected
  * @param {(selected: Found[]) => void} props.onChange
  * @param {readonly (string | undefined)[]} [props.excluded]
- * @param {readonly Found[]} [props.chats] They are offered before the people.
+ * @param {readonly Found[]} [props.suggested] They are offered before the people.
+ * @param {string} [props.label]
  */
-export function PeoplePicker({ selected, onChange, excluded = [], chats }) {
+export function PeoplePicker({ selected, onChange, excluded = [], suggested = [], label = texts.members }) {
     const [query, setQuery] = useState('');
     const { found, isLoading } = usePeople(query.trim());
-    const first = chats?.filter(({ address, name }) => matchesName(nameOf(address, name), query.trim())) ?? [];
+    const first = suggested.filter(({ address, name }) => matchesName(nameOf(address, name), query.trim()));
     const others = found.filter((person) => !first.some(({ address }) => address === person.address));
     const offered = [...first, ...others].filter(({ address }) => !excluded.includes(address));
     const isSelected = (/** @type {Found} */ person) => selected.some(({ address }) => address === person.address);
@@ -94,7 +95,7 @@ export function PeoplePicker({ selected, onChange, excluded = [], chats }) {
 
     return html`
         <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} />
-        <div class="picker" role="group" aria-label=${chats ? texts.chats : texts.members}>
+        <div class="picker" role="group" aria-label=${label}>
             ${offered.map((person) => html`
                 <label key=${person.address} class="row">
                     <${Person} ...${person} detail=${person.isGroup ? texts.group : undefined} />

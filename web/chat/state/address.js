@@ -18,6 +18,17 @@ export function typedAddress(text) {
     }
 }
 
+/**
+ * An invitation derives the username `bert.olsen` from "Bert Olsen", so the name works too. No username has a space.
+ * @param {string} typed
+ */
+export function asUsername(typed) {
+    if (!/\S\s+\S/.test(typed)) return typed.trim();
+    const lower = typed.toLowerCase().replace(/ß/g, 'ss').replace(/['’]/g, '').normalize('NFC');
+    const plain = lower.normalize('NFD').replace(/[\u0300-\u036f]/g, '');
+    return (/^[ -~]*$/.test(plain) ? plain : lower).match(/[\p{L}\p{M}\p{N}]+/gu)?.join('.') ?? '';
+}
+
 /** Whether the address belongs to the user's host or one of its services. @param {string} address */
 export const isLocal = (address) => `.${domainOf(address)}`.endsWith(`.${domainOf(client().address)}`);
 
