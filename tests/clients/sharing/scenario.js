@@ -269,7 +269,7 @@ await step("as a member she is offered only what she may do, takes over when he 
   await juliet.sees(items("Members"), "Romeo", "Owner");
   assert.doesNotMatch((await juliet.texts("dialog")).join(), /Add members|Delete group/);
   await romeo.press("Chat options", "Leave group");
-  await romeo.sees("label", "Who takes over?");
+  await romeo.sees("form", "Only members can see its earlier messages", "Who takes over?");
   await romeo.inspect("sharing-successor");
   await romeo.press("Leave group");
   await juliet.lacks(items("Members"), "Romeo");
@@ -278,6 +278,22 @@ await step("as a member she is offered only what she may do, takes over when he 
   await juliet.inspect("sharing-group");
   await juliet.press("Chat options", "Group info", "Delete group", "Delete group");
   await juliet.lacks("[role=log]");
+});
+await step("writing answers an invitation, and a deleted group's messages leave her open page", async () => {
+  await romeo.press("New chat", "New group", env.EIDER_JULIET);
+  await romeo.fill("Name of the group", "Plot");
+  await romeo.press("Create group");
+  await romeo.sees("h2 button", "Plot");
+  await romeo.say("At the tomb");
+  await juliet.sees(items("Invitations and requests"), "Plot");
+  await juliet.open("Plot");
+  await juliet.say("I will wait");
+  await juliet.lacks(items("Invitations and requests"));
+
+  await romeo.reads("I will wait");
+  await romeo.press("Chat options", "Group info", "Delete group", "Delete group");
+  await juliet.sees("[role=status]", "no longer in this group");
+  await juliet.lacks(MESSAGES);
 });
 await step("a username that the search does not know is offered as an address", async () => {
   await romeo.press("New chat");

@@ -9,7 +9,7 @@ import { captionOf } from '../messages/media.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
 import { Quotation } from '../messages/quotation.js';
 import { useLive } from '../state/live.js';
-import { client } from '../state/session.js';
+import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { FileButton } from '../ui/form.js';
@@ -29,6 +29,13 @@ import { TextField } from './text-field.js';
 /** @import { Intent } from './intent.js' */
 
 /** @typedef {{address: string, timeline: Timeline, onShowNewest(): void}} ComposerProps */
+
+/** A private group works before its invitation is answered, and writing there is an answer. @param {string} address */
+function acceptInvitation(address) {
+    const { groups } = client();
+    const isInvited = summaryOf(address).isGroup && groups.invitations.get().some(({ group }) => group === address);
+    if (isInvited) groups.join(address).catch(console.warn);
+}
 
 /** The text and the files. Whatever the outbox refuses comes back. @param {ComposerProps} props */
 function useContent({ address, timeline, onShowNewest }) {
@@ -62,6 +69,7 @@ function useContent({ address, timeline, onShowNewest }) {
         intents.set(undefined);
         onShowNewest();
         contents.forEach(queue);
+        acceptInvitation(address);
     }
 
     /** @param {Message} message */

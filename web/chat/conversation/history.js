@@ -33,6 +33,17 @@ async function findOriginal(timeline, reply) {
 }
 
 /**
+ * If a group was deleted or has removed the user, only her unsent messages stay.
+ * @param {Timeline} timeline
+ * @param {boolean} left
+ */
+function usePermitted(timeline, left) {
+    const state = useLive(timeline);
+    const unsent = () => state.messages.filter(({ ids }) => !ids.stanza);
+    return useMemo(() => (left && state.error ? { ...state, messages: unsent(), hasOlder: false } : state), [state, left]);
+}
+
+/**
  * @param {object} props
  * @param {ConversationSummary} props.summary
  * @param {Timeline} props.timeline
@@ -42,7 +53,8 @@ async function findOriginal(timeline, reply) {
  */
 export function MessageHistory({ summary, timeline, scroller, around, onShowNewest }) {
     const redraw = useRedraw();
-    const { state, firstUnread } = useFirstUnread(timeline, around || summary.markedUnread ? 0 : summary.unread);
+    const permitted = usePermitted(timeline, summary.left);
+    const { state, firstUnread } = useFirstUnread(timeline, permitted, around || summary.markedUnread ? 0 : summary.unread);
     useMemo(() => firstUnread.key && scroller.goTo(firstUnread.key, false), [firstUnread.key]);
     useMemo(() => around && scroller.goTo(nearestKey(state.messages, around), true), [state.isLoading]);
     const paging = usePaging(timeline, state, scroller);

@@ -21,10 +21,10 @@ const isIncoming = ({ isOwn, event }) => !isOwn && !event;
 /**
  * Finds the first message that was unread when the chat was opened. The history counts as loading until it reaches that far.
  * @param {Timeline} timeline
+ * @param {TimelineState} state
  * @param {number} unread
  */
-export function useFirstUnread(timeline, unread) {
-    const state = useLive(timeline);
+export function useFirstUnread(timeline, state, unread) {
     const { messages, isLoading, hasOlder } = state;
     const [hasFailed, setFailed] = useState(false);
     const canLoad = useLive(client().status).state === 'online' && hasOlder && !hasFailed;

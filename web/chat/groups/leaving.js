@@ -55,7 +55,7 @@ function Leave({ summary, close }) {
     }
     return html`
         <${Form} action=${texts.leaveGroup} isDanger onCancel=${close} onSubmit=${leave}>
-            <p>${fill(texts.leaveHint, { name: nameOf(address, name) })}</p>
+            <p>${fill(texts.leaveHint, { name: nameOf(address, name) })} ${!isPublic && texts.leavePrivateHint}</p>
             ${successors.length > 0 && html`
                 <label class="field">
                     ${texts.nextOwner}

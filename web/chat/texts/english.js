@@ -181,6 +181,7 @@ export const ENGLISH = {
     removeMemberHint: '{name} will no longer be able to read or write in this group.',
     leaveGroup: 'Leave group',
     leaveHint: 'You will no longer get messages from “{name}”.',
+    leavePrivateHint: 'Only members can see its earlier messages and photos.',
     nextOwner: 'You are the only owner. Who takes over?',
     lastOwner: 'Choose another owner first, or delete the group.',
     onlyMember: 'You are the only member.',
