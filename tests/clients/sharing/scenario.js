@@ -279,7 +279,7 @@ await step("as a member she is offered only what she may do, takes over when he 
   await juliet.press("Chat options", "Group info", "Delete group", "Delete group");
   await juliet.lacks("[role=log]");
 });
-await step("writing answers an invitation, and a deleted group's messages leave her open page", async () => {
+await step("she accepts an invitation by writing in the group", async () => {
   await romeo.press("New chat", "New group", env.EIDER_JULIET);
   await romeo.fill("Name of the group", "Plot");
   await romeo.press("Create group");
@@ -289,8 +289,15 @@ await step("writing answers an invitation, and a deleted group's messages leave 
   await juliet.open("Plot");
   await juliet.say("I will wait");
   await juliet.lacks(items("Invitations and requests"));
-
   await romeo.reads("I will wait");
+});
+await step("his open group shows her new name, and its messages leave her open page when he deletes it", async () => {
+  await juliet.press("Your profile", "Change name");
+  await juliet.fill("Name", "Jules");
+  await juliet.press("Save");
+  await juliet.chooseFile("Change photo", picture);
+  await juliet.press("Close");
+  await romeo.reads("Jules", "I will wait");
   await romeo.press("Chat options", "Group info", "Delete group", "Delete group");
   await juliet.sees("[role=status]", "no longer in this group");
   await juliet.lacks(MESSAGES);

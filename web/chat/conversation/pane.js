@@ -34,11 +34,14 @@ function useMembers({ address, isGroup, left }) {
             loadMembers(address).catch(console.warn);
         };
         load();
-        const stop = client().groups.onMembers((group) => {
-            if (group === address) timer ||= setTimeout(load, MEMBERS_BURST_MS);
-        });
+        /** @param {string} changed The group, or a person whose name may be new. */
+        const reload = (changed) => {
+            const matters = changed === address || membersOf(address).get().some((member) => member.address === changed);
+            if (matters) timer ||= setTimeout(load, MEMBERS_BURST_MS);
+        };
+        const stops = [client().groups.onMembers(reload), client().people.onProfile(reload)];
         return () => {
-            stop();
+            for (const stop of stops) stop();
             clearTimeout(timer);
         };
     }, [isGroup, left, state]);
