@@ -135,6 +135,26 @@ await step("she searches for an emoji, chooses its skin tone, and finds it among
   await juliet.press("Send");
   await romeo.hears("👋🏽👋🏽");
 });
+await step("after a click on an emoji, Enter or one click on Send sends it, and typing continues the message", async () => {
+  async function pick(text) {
+    await juliet.fill("Message", text);
+    await juliet.press("Emoji");
+    const emoji = await juliet.control("waving hand");
+    await page.evaluate(() => document.getAnimations().forEach((animation) => animation.cancel()));
+    await emoji.click();
+    await page.waitForFunction(() => document.querySelector("textarea").value.endsWith("👋🏽"));
+  }
+  await pick("Hi ");
+  await page.keyboard.press("Enter");
+  await romeo.hears("Hi 👋🏽");
+  await pick("Bye ");
+  await page.click(".composer [aria-label=Send]");
+  await romeo.hears("Bye 👋🏽");
+  await pick("Oh ");
+  await page.keyboard.type(" you");
+  await juliet.press("Send");
+  await romeo.hears("Oh 👋🏽 you");
+});
 await step("OMEMO 2 and calls get a notice, and another site's photo is not loaded", async () => {
   const url = `https://127.0.0.1:${env.EIDER_WEB_PORT}/photo.png`;
   await send("secret", xml("encrypted", "urn:xmpp:omemo:2", xml("header", { sid: 1 }), xml("payload", {}, "AAAA")));

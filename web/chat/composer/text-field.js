@@ -41,7 +41,7 @@ export function TextField({ address, text, placeholder, field, keys, onChange })
     }
 
     /** The picker stays open, for more than one. @param {MouseEvent} event */
-    const showEmoji = (event) => pickEmoji(event, (emoji) => insert(emoji), () => field.current?.focus());
+    const showEmoji = (event) => pickEmoji(event, (emoji) => insert(emoji), field.current);
 
     return html`
         ${mentions?.list}

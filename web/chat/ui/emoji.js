@@ -1,10 +1,10 @@
 // The emoji picker. Its data is loaded when it first opens.
 
-import { useLoaded } from '../state/live.js';
+import { useEvent, useLoaded } from '../state/live.js';
 import { matchesName } from '../state/profiles.js';
 import { session } from '../state/session.js';
 import { fill, LANGUAGE, texts } from '../texts/texts.js';
-import { html, useMemo, useState } from '../vendor/preact.js';
+import { html, useMemo, useRef, useState } from '../vendor/preact.js';
 import { Placeholder, Spinner } from './basics.js';
 import { SearchField } from './form.js';
 import { arrowKeys, isTouchScreen } from './input.js';
@@ -58,8 +58,27 @@ function search(all, query) {
 const choice = (label, sign, isChosen, choose) =>
     html`<button aria-label=${label} title=${label} aria-pressed=${isChosen} onClick=${choose}>${sign}</button>`;
 
-/** @param {{onPick(emoji: string): void}} props */
-function EmojiPicker({ onPick }) {
+/**
+ * After a click on an emoji, the keys are meant for the message. Returns what each pick must call.
+ * @param {HTMLElement | null | undefined} field
+ * @param {() => void} close
+ */
+function useTypingOn(field, close) {
+    const wasClicked = useRef(false);
+    useEvent(window, 'keydown', (event) => {
+        const { key, target } = /** @type {KeyboardEvent} */ (event);
+        if (/^(Arrow|Tab)/.test(key)) wasClicked.current = false;
+        if (!field || !wasClicked.current || target instanceof HTMLInputElement || !/^(.|Enter|Backspace)$/u.test(key)) return;
+        wasClicked.current = false;
+        close();
+        if (!field.dispatchEvent(new KeyboardEvent('keydown', event))) event.preventDefault();
+    });
+    return (/** @type {MouseEvent} */ { detail }) => (wasClicked.current = detail > 0);
+}
+
+/** @param {{onPick(emoji: string, close: () => void): void, close(): void, field?: HTMLElement | null}} props */
+function EmojiPicker({ onPick, close, field }) {
+    const notePick = useTypingOn(field, close);
     const { value: tabs = catalogue, error } = useLoaded(loadCatalogue, []);
     // The order stays while the picker is open.
     const { recent } = useMemo(currentHabits, []);
@@ -74,9 +93,10 @@ function EmojiPicker({ onPick }) {
     /** @param {Entry} entry */
     function button([plain, name, , ...tones]) {
         const emoji = tones[tone - 1] ?? plain;
-        const pick = () => {
+        const pick = (/** @type {MouseEvent} */ event) => {
+            notePick(event);
             remember({ recent: [...new Set([plain, ...currentHabits().recent])].slice(0, RECENT_MAX) });
-            onPick(emoji);
+            onPick(emoji, close);
         };
         return html`<button aria-label=${name} title=${name} onClick=${pick}>${emoji}</button>`;
     }
@@ -114,14 +134,15 @@ function EmojiPicker({ onPick }) {
 /**
  * @param {MouseEvent} event
  * @param {(emoji: string, close: () => void) => void} onPick
- * @param {() => void} [onClosed]
+ * @param {HTMLElement | null} [field] The composer's, if the emoji are for a message.
  */
-export function pickEmoji(event, onPick, onClosed) {
+export function pickEmoji(event, onPick, field) {
     showOverlay({
         label: texts.emoji,
         look: 'popup emoji-picker',
         at: pointOf(event),
-        onClosed,
-        content: (close) => html`<${EmojiPicker} onPick=${(/** @type {string} */ emoji) => onPick(emoji, close)} />`,
+        onClosed: () => field?.focus(),
+        reachable: field ? '.composer-row > button' : undefined,
+        content: (close) => html`<${EmojiPicker} ...${{ onPick, close, field }} />`,
     });
 }

@@ -14,6 +14,7 @@ import { Toast } from './toast.js';
  * @property {string} look
  * @property {(close: () => void) => View} content
  * @property {() => void} [onClosed] It runs once the page can take the focus again.
+ * @property {string} [reachable] A selector for controls behind it. A click on one closes the overlay, and also counts.
  * @property {{x: number, y: number}} [at] The point beside which it opens, instead of in the centre.
  */
 
@@ -55,6 +56,15 @@ function Modal({ overlay, isTop }) {
         overlay.onClosed?.();
     }
 
+    /** @param {MouseEvent} event */
+    function click({ clientX, clientY }) {
+        if (!isPressedOutside.current) return;
+        isPressedOutside.current = false;
+        close();
+        const control = overlay.reachable && document.elementFromPoint(clientX, clientY)?.closest(overlay.reachable);
+        if (control instanceof HTMLElement) control.click();
+    }
+
     return html`
         <dialog
             ref=${element}
@@ -62,7 +72,7 @@ function Modal({ overlay, isTop }) {
             aria-label=${overlay.label}
             onClose=${close}
             onPointerDown=${(/** @type {Event} */ event) => (isPressedOutside.current = event.target === element.current)}
-            onClick=${() => isPressedOutside.current && close()}
+            onClick=${click}
         >
             ${overlay.content(close)}
             ${isTop && html`<${Toast} />`}
