@@ -19,6 +19,7 @@ export class Scroller {
     isAtEnd = true;
     #hasNewest = true;
     #scrollTop = 0;
+    #size = '';
     /**
      * A row is found by its key, because it is drawn again when it joins an album.
      * @type {{key?: string, bottom: number} | undefined}
@@ -47,13 +48,16 @@ export class Scroller {
     /** Notes where the user has scrolled to. */
     measure() {
         if (!this.element.current) return;
-        const { scrollTop, scrollHeight, clientHeight } = this.element.current;
+        const { scrollTop, scrollHeight, clientWidth, clientHeight } = this.element.current;
+        // WebKit can scroll while it resizes the view, for example when a phone is turned.
+        const size = `${clientWidth} ${clientHeight}`;
         if (scrollHeight - scrollTop - clientHeight < END_PIXELS) this.isAtEnd ||= this.#hasNewest;
-        else if (scrollTop < this.#scrollTop) this.isAtEnd = false;
+        else if (scrollTop < this.#scrollTop && size === this.#size) this.isAtEnd = false;
 
         const row = this.#rows().find((one) => bottomOf(one) > scrollTop);
         this.#anchor = row && { key: row.dataset.key, bottom: bottomOf(row) };
         this.#scrollTop = scrollTop;
+        this.#size = size;
     }
 
     /** Undoes the movement that a change of the content or of the size has caused. */
