@@ -102,15 +102,15 @@ await step("several photos form an album, and the viewer steps through them and 
     [...document.querySelectorAll(".album img[src^=https]")].filter((image) => image.naturalWidth).length === count, ALBUM.length);
   await erika.inspect("album");
 
-  const shown = () => erika.evaluate(() => document.querySelector("dialog img").src);
   await erika.press("Photo");
   await erika.sees("dialog img");
-  const last = await shown();
+  const last = await erika.evaluate(() => document.querySelector("dialog img").src);
   await erika.press("Previous photo");
-  assert.notEqual(await shown(), last);
+  await erika.until("another photo is shown", (source) => (document.querySelector("dialog img")?.src ?? source) !== source, last);
   await erika.inspect("viewer");
-  await erika.press("Next photo", "Zoom in");
-  assert.equal(await shown(), last);
+  await erika.press("Next photo");
+  await erika.until("the last photo is shown", (source) => document.querySelector("dialog img")?.src === source, last);
+  await erika.press("Zoom in");
   await erika.until("the photo is wider than the screen", () => document.querySelector("dialog img").offsetWidth > innerWidth);
   await erika.inspect("zoom");
 });
