@@ -1,10 +1,11 @@
 // Real Dino and Gajim chat with /chat by OMEMO. Bert and Clara also have the page open, beside their apps.
 import { checkWindows, finish, screenshot, step } from "./browser.js";
-import { login } from "./chat.js";
+import { CHATS, login } from "./chat.js";
 import { startDino } from "./dino.js";
 import { ANNA, BERT, CLARA, ROOM, attach, createFamily, seesPhoto, until } from "./family.js";
 import { startGajim } from "./gajim.js";
 import { startRelay } from "./relay.js";
+import { assertServerLacks } from "./search.js";
 
 const LABEL = "End-to-end encrypted";
 const PLAIN_PHOTO = "[role=log] img[src^=https]";
@@ -93,6 +94,13 @@ await scene("she can still read it all after a reload", async () => {
     await anna.open(name);
     for (const text of ["Hello Anna", "Come on Sunday", "I bring cake"]) await anna.reads(text, LABEL);
   }
+});
+await step("the server's files and log have none of those texts and photos", async () => {
+  await bert.writeTo("clara");
+  await bert.say("Public greeting");
+  await clara.sees(CHATS, "Public greeting");
+  const secrets = /Hello Anna|Come on Sunday|I bring cake|(Dino|Gajim|Anna|Bert) is here/;
+  await assertServerLacks(secrets, { unencrypted: /Public greeting/, account: ANNA });
 });
 await checkWindows();
 await finish();

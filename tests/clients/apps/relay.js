@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { dirname } from "node:path";
 import { TLSSocket, connect } from "node:tls";
 import { env } from "./browser.js";
 import { xml } from "./people.js";
@@ -15,7 +16,7 @@ async function startTls(socket) {
   socket.write(GREETING);
   while (!String(await once(socket, "data")).includes("starttls"));
   socket.write(`<proceed ${STARTTLS}/>`);
-  const pem = readFileSync(`${env.TMPDIR}/data/local-authority/${env.EIDER_HOST}.pem`);
+  const pem = readFileSync(`${dirname(env.EIDER_CA)}/local-authority/${env.EIDER_HOST}.pem`);
   // Channel binding in TLS 1.2 names only the certificate, which both halves share.
   return new TLSSocket(socket, { isServer: true, key: pem, cert: pem, maxVersion: "TLSv1.2" });
 }

@@ -2,18 +2,17 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { checkWindows, env, finish, step, watch } from "./browser.js";
 import { MESSAGES, items, login, visit } from "./chat.js";
 import { person, xml } from "./people.js";
+import { CONFIG, assertServerLacks } from "./search.js";
 
 // This file runs as a copy in another directory.
 const { configure, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
 
 const [ANNA, BERT, CARLA] = [env.EIDER_JULIET, env.EIDER_ROMEO, `carla@${env.EIDER_HOST}`];
 const ROOM = `family@conference.${env.EIDER_HOST}`;
-const CONFIG = JSON.parse(env.EIDER_COMMAND).find((word) => word.endsWith(".toml"));
 const LOCK = "End-to-end encrypted";
 // Red, 2 by 2.
 const PICTURE = Buffer.from(
@@ -261,14 +260,7 @@ await step("a report has the text only if she agrees", async () => {
 });
 await step("the server's files and log have none of the encrypted texts", async () => {
   assert.deepEqual(app.lines.filter((line) => line.error), []);
-  // The database compresses stanzas, and an export does not.
-  await succeed("export", `${dirname(CONFIG)}/export`);
-  const files = readdirSync(dirname(CONFIG), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  const paths = files.map(({ parentPath, name }) => `${parentPath}/${name}`);
-  const having = (pattern) => paths.filter((path) => pattern.test(path + readFileSync(path, "latin1")));
-  assert.match(having(/Public greeting/).join(), /export/);
-  assert.match(having(new RegExp(ANNA)).join(), /\/log\b/);
-  assert.deepEqual(having(/Secret( |%20)|aesgcm:|IHDR|JFIF/), []);
+  await assertServerLacks(/Secret( |%20)/, { unencrypted: /Public greeting/, account: ANNA });
 });
 await step("when the host turns encryption off, her browser withdraws its keys and says what app users must do", async () => {
   writeFileSync(CONFIG, readFileSync(CONFIG, "utf8").replace("[[hosts]]\n", "$&chat_encryption = false\n"));
