@@ -227,7 +227,13 @@ await step("a tab that cannot load the encryption asks before it writes, and sti
   await tab.reads("Encryption could not start");
   await tab.say("Secret that she keeps");
   await tab.sees("p", "this browser cannot encrypt");
-  await tab.press("Cancel", "Menu", "Log out");
+  await tab.press("Cancel");
+  // Forwarding sees only the newest message of the chat, which is not encrypted.
+  await tab.onMessage("Public choice", "Forward");
+  await (await tab.sees("label", "Bert")).evaluate((row) => row.click());
+  await tab.press("Send");
+  await tab.sees("p", "this browser cannot encrypt");
+  await tab.press("Cancel", "Close", "Menu", "Log out");
   await tab.sees("p", "never read your earlier encrypted messages again");
   await page.close();
 });

@@ -6,7 +6,7 @@ import { fill, texts } from '../texts/texts.js';
 import { showDialog } from '../ui/dialog.js';
 import { Form } from '../ui/form.js';
 import { html, useLayoutEffect } from '../vendor/preact.js';
-import { encryption, isEncrypted } from './state.js';
+import { encryption, isEncrypted, wasEncrypted } from './state.js';
 
 /** @import { Message } from '../../client/api.js' */
 /** @import { View } from '../vendor/preact.js' */
@@ -53,7 +53,7 @@ const askUnencrypted = (reason) =>
 export const chatName = (address) => nameOf(address, summaryOf(address).name);
 
 /**
- * Whether somebody's newest message is encrypted. A browser without keys has no other sign of an encrypted chat.
+ * Whether somebody's newest message is encrypted. A browser that never had keys has no other sign of an encrypted chat.
  * @param {string} address
  * @param {readonly Message[]} messages
  */
@@ -68,7 +68,8 @@ export function othersEncrypt(address, messages) {
 /** @param {string} address @param {readonly Message[]} messages */
 function wouldFallBack(address, messages) {
     const { obstacle } = encryption.get();
-    return Boolean(obstacle) && obstacle !== 'off' && !allowedIn(address).messages && othersEncrypt(address, messages);
+    if (!obstacle || obstacle === 'off' || allowedIn(address).messages) return false;
+    return wasEncrypted(address) || othersEncrypt(address, messages);
 }
 
 /**

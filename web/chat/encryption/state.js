@@ -13,6 +13,8 @@ import { serverSettings, settingsLoaded } from '../state/settings.js';
  */
 
 const HAS_KEYS = 'eiderHasKeys';
+/** A copy of the library's list, for a tab that cannot load the library. */
+const ENCRYPTED_CHATS = 'eiderEncryptedChats';
 const NONE = liveValue(/** @type {readonly EncryptedConversation[]} */ ([]));
 
 export const encryption = liveValue(/** @type {EncryptionState} */ ({}));
@@ -44,6 +46,7 @@ export async function startEncryption(isTrusted) {
 
     const { omemo } = state;
     omemo?.device.subscribe((device) => device && localStorage.setItem(HAS_KEYS, 'true'));
+    omemo?.conversations.subscribe(rememberChats);
     // Firefox asks the user, so this waits until there is something to lose.
     const stop = omemo?.conversations.subscribe((chats) => {
         if (chats.length === 0) return;
@@ -53,7 +56,20 @@ export async function startEncryption(isTrusted) {
     return omemo;
 }
 
-export const forgetEncryption = () => localStorage.removeItem(HAS_KEYS);
+/** @param {readonly EncryptedConversation[]} chats */
+function rememberChats(chats) {
+    const addresses = chats.filter((chat) => chat.isEncrypted).map((chat) => chat.address);
+    if (addresses.length > 0) localStorage.setItem(ENCRYPTED_CHATS, addresses.join(' '));
+    else localStorage.removeItem(ENCRYPTED_CHATS);
+}
+
+/** Whether the chat was encrypted when this browser's keys were last open. @param {string} address */
+export const wasEncrypted = (address) => Boolean(localStorage.getItem(ENCRYPTED_CHATS)?.split(' ').includes(address));
+
+export function forgetEncryption() {
+    localStorage.removeItem(HAS_KEYS);
+    localStorage.removeItem(ENCRYPTED_CHATS);
+}
 
 /** The chats that are or were encrypted. */
 export const encryptedChats = () => encryption.get().omemo?.conversations ?? NONE;
