@@ -359,8 +359,11 @@ await step("an open page in the background notifies of a new group and a contact
     await background.press("Decline");
     await counts(1);
 
-    await romeo.say(ROOM, "The code is 4711", "groupchat");
-    await notifies("4711");
+    // Each notification replaces the one before, and must still be found.
+    for (let code = 4701; code <= 4711; code++) {
+      await romeo.say(ROOM, `The code is ${code}`, "groupchat");
+      await notifies(`${code}`);
+    }
     const id = (await romeo.hears("The code is 4711")).getChild("stanza-id").attrs.id;
     const retract = xml("retract", { xmlns: "urn:xmpp:message-retract:1", id });
     await romeo.client.send(xml("message", { to: ROOM, type: "groupchat", id: "code" }, retract));

@@ -25,9 +25,9 @@ async function notify(title, options) {
     if (!session.get()?.isTrusted) return;
 
     await inTurn(async (worker) => {
-        // Safari does not replace a notification by its tag.
-        for (const shown of await worker.getNotifications({ tag: options.tag })) shown.close();
         await worker.showNotification(title, { icon: 'icon.png', ...options });
+        // Safari does not replace a notification by its tag. Chromium can lose the new one if the old one is closed first.
+        for (const shown of await worker.getNotifications({ tag: options.tag })) if (shown.body !== options.body) shown.close();
     });
 }
 
