@@ -141,7 +141,11 @@ export function pickEmoji(event, onPick, field) {
         label: texts.emoji,
         look: 'popup emoji-picker',
         at: pointOf(event),
-        onClosed: () => field?.focus(),
+        onClosed() {
+            // If the dialog returns the focus to the field, Chromium leaves it without a caret.
+            field?.blur();
+            field?.focus();
+        },
         reachable: field ? '.composer-row > button' : undefined,
         content: (close) => html`<${EmojiPicker} ...${{ onPick, close, field }} />`,
     });
