@@ -72,9 +72,10 @@ fn link_page() -> Result<Files, String> {
 
     let mut files = Files::new();
     if let Some((name, content)) = scripts.on_demand {
-        files.insert(name, content.into_bytes());
+        files.insert(name, scan::compact(&content)?.into_bytes());
     }
-    for (name, content) in [("main.js", scripts.main), ("main.css", styles)] {
+    let main = scan::compact(&scripts.main)?;
+    for (name, content) in [("main.js", main), ("main.css", styles)] {
         let versioned = format!("\"{name}?v={}\"", version(content.as_bytes()));
         html = html.replace(&format!("\"{name}\""), &versioned);
         files.insert(name.to_owned(), content.into_bytes());

@@ -55,7 +55,7 @@ async fn encryption_is_a_second_script_that_may_use_webassembly() -> Result<()> 
 
     let main = get(&server, "main.js").await?;
     ensure!(
-        !main.contains("// client/omemo/"),
+        !main.contains("WebAssembly.instantiate("),
         "the first script has OMEMO"
     );
     let (_, rest) = main
@@ -64,7 +64,7 @@ async fn encryption_is_a_second_script_that_may_use_webassembly() -> Result<()> 
     let (name, _) = rest.split_once('\'').context("no file name")?;
     let second = get(&server, name).await?;
     ensure!(second.contains("max-age=31536000, immutable"), "{name}");
-    ensure!(second.contains("// client/omemo/") && !second.contains("// client/src/errors.js"));
+    ensure!(second.contains("WebAssembly.instantiate(") && !second.contains("class ChatError"));
     Ok(())
 }
 

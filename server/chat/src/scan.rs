@@ -4,6 +4,11 @@
 const OPERATOR_WORDS: &str =
     "await case delete do else in instanceof new of return throw typeof void yield";
 
+/// In a script, a space beside one of these separates nothing that would otherwise join.
+const SEPARATORS: [char; 13] = [
+    ',', ';', ':', '(', ')', '{', '}', '[', ']', '=', '&', '|', '?',
+];
+
 #[derive(Clone, Copy, PartialEq)]
 pub enum Language {
     Script,
@@ -42,6 +47,30 @@ pub fn lines(source: &str, language: Language) -> Result<Vec<Line<'_>>, String> 
         format!("line {}: {problem}", scanned.split('\n').count())
     })?;
     Ok(scanner.lines)
+}
+
+/// A script without its comments and needless spaces. Its line breaks stay, because they can end a statement.
+pub fn compact(script: &str) -> Result<String, String> {
+    let mut output = String::new();
+    for line in lines(script, Language::Script)? {
+        let mut rest = line.text.as_str();
+        for token in line.tokens {
+            // Between two tokens there are spaces and licence comments.
+            while let Some(comment) = rest.trim_start().strip_prefix("/*!") {
+                let (text, after) = comment.split_once("*/").unwrap_or((comment, ""));
+                output.extend([" /*!", text, "*/"]);
+                rest = after;
+            }
+            let is_spaced = rest.starts_with(char::is_whitespace);
+            if is_spaced && !output.ends_with(SEPARATORS) && !token.text.starts_with(SEPARATORS) {
+                output.push(' ');
+            }
+            output += token.text;
+            rest = &rest.trim_start()[token.text.len()..];
+        }
+        output.extend([rest, "\n"]);
+    }
+    Ok(output)
 }
 
 pub fn is_word_character(c: char) -> bool {
@@ -234,6 +263,27 @@ mod tests {
             "[a / 2, (b) / 2, c++ / 2, d /= 2, `/\n\n`]",
         ] {
             assert_eq!(scanned(source).unwrap(), source);
+        }
+    }
+
+    #[test]
+    fn a_compact_script_keeps_the_spaces_that_matter() {
+        for (source, expected) in [
+            (
+                "const a = (b, c) => b ? [c] : {};",
+                "const a=(b,c)=> b?[c]:{};\n",
+            ),
+            ("a - -b + +c / /d = e/", "a - -b + +c / /d = e/\n"),
+            (
+                "f('a, b', `c = ${ d } e`)\n  (g)",
+                "f('a, b',`c = ${d} e`)\n(g)\n",
+            ),
+            (
+                "/*! a = b */\na /*! c */ = b /*! d */",
+                "/*! a = b */\na /*! c */=b /*! d */\n",
+            ),
+        ] {
+            assert_eq!(compact(source).unwrap(), expected);
         }
     }
 
