@@ -56,7 +56,9 @@ await step("a second tab needs no password, and the account page logs both out f
   await account.type("[name=address]", "e2");
   await account.type("[name=password]", env.EIDER_PASSWORD);
   await follow(account, "button");
-  assert.deepEqual(await account.$$eval(".devices b", (all) => all.map((one) => one.textContent)), ["Web chat, Chrome, Linux"]);
+  // A later list has her encryption keys.
+  const devices = await account.$eval(".devices", (list) => [...list.querySelectorAll("b")].map((one) => one.textContent));
+  assert.deepEqual(devices, ["Web chat, Chrome, Linux"]);
   await follow(account, ".devices button");
   for (const tab of [carla, second]) {
     await tab.page.bringToFront();
