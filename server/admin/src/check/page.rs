@@ -301,7 +301,7 @@ mod tests {
     use super::*;
 
     /// The words in capitals that may appear outside code spans. Any other is probably a placeholder.
-    const ACRONYMS: &str = "AAAA API CA CAA CN CORS CPU DNS ECDSA HTTP IP NAT PLAIN RSA SCRAM SHA SRV TCP TLS TURN UDP URL XEP XMPP";
+    const ACRONYMS: &str = "AAAA API CA CAA CN CORS CPU DNS ECDSA HTTP IP NAT PLAIN RSA SCRAM SHA SQL SRV TCP TLS TURN UDP URL XEP XMPP";
 
     /// Why an entry does not read as plain sentences, if it does not.
     fn flaw(entry: &str) -> Option<String> {
