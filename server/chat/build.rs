@@ -72,7 +72,7 @@ fn link_page() -> Result<Files, String> {
 
     let mut files = Files::new();
     if let Some((name, content)) = scripts.on_demand {
-        files.insert(name, scan::compact(&content)?.into_bytes());
+        files.insert(name, content.into_bytes());
     }
     let main = scan::compact(&scripts.main)?;
     for (name, content) in [("main.js", main), ("main.css", styles)] {

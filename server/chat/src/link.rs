@@ -12,7 +12,7 @@ pub type Read<'a> = &'a dyn Fn(&str) -> Result<String, String>;
 
 pub struct Scripts {
     pub main: String,
-    /// The file name and the content of the script that `main` loads with `import()`.
+    /// The file name and the compact content of the script that `main` loads with `import()`.
     pub on_demand: Option<(String, String)>,
 }
 
@@ -143,6 +143,7 @@ impl Linker<'_> {
             "let $exports;\nexport default ({shared}) => ($exports ??= (() => {{\n{}return {variable};\n}})());\n",
             self.output
         );
+        let script = scan::compact(&script)?;
 
         let directory = path.rsplit('/').nth(1).unwrap_or("script");
         let name = format!("{directory}-{}.js", version(script.as_bytes()));
@@ -430,8 +431,8 @@ mod tests {
     fn a_script_that_is_loaded_on_demand_shares_the_first_ones_modules() {
         let Scripts { main, on_demand } = scripts("page/later.js", &read).unwrap();
         let (name, script) = on_demand.unwrap();
-        let expected = "let $exports;\nexport default ($module0) => ($exports ??= (() => {\n// extra/index.js\n\
-            const $module1 = (() => {\nconst { a } = $module0;\nconst b = a;\nreturn { b };\n})();\nreturn $module1;\n})());\n";
+        let expected = "let $exports;\nexport default($module0)=>($exports??=(()=>{\n\
+            const $module1=(()=>{\nconst{a}=$module0;\nconst b=a;\nreturn{b};\n})();\nreturn $module1;\n})());\n";
         assert_eq!(script, expected);
         assert_eq!(name, format!("extra-{}.js", version(expected.as_bytes())));
 
