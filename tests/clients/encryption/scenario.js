@@ -254,6 +254,7 @@ await step("a device that she does not trust gets nothing, and its messages have
 });
 await step("a report has the text only if she agrees", async () => {
   app.write(ANNA, "Disclosed insult");
+  await anna.reads("Disclosed insult");
   await anna.onMessage("Secret from his app", "Report and block", "Report and block", "Unblock");
   await anna.control("Message");
   await anna.onMessage("Disclosed insult", "Report and block", "Include the decrypted message");
