@@ -24,7 +24,7 @@ fn key(run: Incarnation) -> Vec<u8> {
     format!("d/{}", run.0).into_bytes()
 }
 
-/// What this run has to report now. It is empty without contact.
+/// The report that this run should have now. It is empty while the database does not answer.
 fn current_report(duties: &dyn KeeperDuties) -> Bytes {
     match duties.database_server(CONTACT_TIMEOUT) {
         Some(started) => Bytes::copy_from_slice(&started.0.to_be_bytes()),

@@ -50,7 +50,7 @@ pub struct TownOptions {
     /// Seconds for which the first messages, or the idle members, are measured. With 0, the steps follow the logins.
     #[arg(long, default_value_t = 60)]
     town_seconds: u32,
-    /// What then happens to Eider's cluster, in this order.
+    /// The changes to Eider's cluster that follow, in this order.
     #[arg(long, value_enum, value_delimiter = ',')]
     town_steps: Vec<Step>,
 }

@@ -1,4 +1,4 @@
-//! Who is connected in a district, and what its people have experienced.
+//! Counts the connected people of a district, and their disconnections and errors.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::load::scenario::talk::schedule::Population;
 
-/// What one district reports, or all together. The counts begin with each phase.
+/// The report of one district, or the sum of all. The counts begin with each phase.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Status {
     /// People who are not connected and in their group, for any reason.

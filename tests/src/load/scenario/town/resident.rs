@@ -32,7 +32,7 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(2);
 const PING_ID: &str = "roll-call";
 
-/// What the residents of a district share.
+/// The state that the residents of a district share.
 pub struct Shared {
     /// For connecting to each member.
     pub members: Arc<[Clients]>,

@@ -41,7 +41,7 @@ pub struct Mark {
     cpu: CpuTime,
 }
 
-/// What the servers have used since a [`Mark`].
+/// The CPU time and statements that the servers have used since a [`Mark`].
 pub struct Cost {
     pub seconds: f64,
     server_seconds: f64,

@@ -28,7 +28,7 @@ pub enum Step {
     RollingRestart,
 }
 
-/// What the people have noticed of a step.
+/// The effect of a step on the connected people.
 #[derive(Default)]
 pub struct Effect {
     /// Lost connections to other members than the one that was stopped or killed.
