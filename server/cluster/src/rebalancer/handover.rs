@@ -18,12 +18,14 @@ use crate::slot_table::{KEEPERS, Table};
 
 /// How long a home waits for the next homes to serve a batch, before it goes on with the next one.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// A shutdown spends at most one part in this many of its remaining time on that wait.
+const ARRIVAL_PARTS_LEAVING: u32 = 10;
 
 impl Rebalancer {
     /// Gives away misplaced slots whenever there are any.
     pub(super) async fn balance(self: Arc<Self>) {
         while !self.election.is_leaving() {
-            match self.give_batch().await {
+            match self.give_batch(None).await {
                 BatchOutcome::Moved { rest } => sleep(rest).await,
                 // Wait until `follow` has read the next snapshot.
                 BatchOutcome::NotMoved | BatchOutcome::NothingToMove => {
@@ -45,7 +47,7 @@ impl Rebalancer {
                     && self.change(STORE_TIMEOUT, mark_leaving).await
                 {
                     while Instant::now() < deadline
-                        && self.give_batch().await != BatchOutcome::NothingToMove
+                        && self.give_batch(Some(deadline)).await != BatchOutcome::NothingToMove
                     {
                     }
                 }
@@ -62,8 +64,8 @@ impl Rebalancer {
         })
     }
 
-    /// Chooses one batch of misplaced slots, and gives it away.
-    async fn give_batch(&self) -> BatchOutcome {
+    /// Chooses one batch of misplaced slots, and gives it away. Only a shutdown has a deadline.
+    async fn give_batch(&self, deadline: Option<Instant>) -> BatchOutcome {
         let HandoverState {
             settled,
             busy,
@@ -100,7 +102,7 @@ impl Rebalancer {
             };
         }
         if !movable.is_empty() {
-            self.move_batch(movable, busy, pace).await
+            self.move_batch(movable, busy, pace, deadline).await
         } else if is_reopening {
             // A shutdown must not leave behind the slots that stayed in its last batch.
             sleep(RETRY).await;
@@ -116,10 +118,12 @@ impl Rebalancer {
         movable: Vec<Slot>,
         busy: &mut BusySlots,
         pace: &mut Pace,
+        deadline: Option<Instant>,
     ) -> BatchOutcome {
         let work = self.serving.clone().work().await;
-        let batch = pace.fill(&busy.next_slots(movable), &work, self.election.is_leaving());
         let began = Instant::now();
+        let time_left = deadline.map(|deadline| deadline - began);
+        let batch = pace.fill(&busy.next_slots(movable), &work, time_left);
         let time_limit = busy.close_timeout(&batch.slots, self.election.is_leaving());
         let closed = self.hand_over(&batch.slots, time_limit).await;
         busy.record(&batch.slots, &closed);
@@ -135,10 +139,11 @@ impl Rebalancer {
             return BatchOutcome::NotMoved;
         }
 
-        // A shutdown has no time to rest, and a batch with little work needs none.
+        // A batch with little work needs no rest.
         let mut rest = Duration::ZERO;
-        if batch.is_full && !self.election.is_leaving() {
-            let _ = timeout(ARRIVAL_TIMEOUT, self.serving.clone().until_served(closed)).await;
+        if batch.is_full {
+            let patience = time_left.map_or(ARRIVAL_TIMEOUT, |left| left / ARRIVAL_PARTS_LEAVING);
+            let _ = timeout(patience, self.serving.clone().until_served(closed)).await;
             rest = pace.adjust(batch.work, began.elapsed());
         }
         if stayed > 0 {

@@ -16,10 +16,8 @@ const SLOTS_MAX: usize = 256;
 /// The limit of the first batch, and the lowest one. Below it, the write of the slot table costs more than the sessions.
 const WORK_MIN: usize = 100;
 const WORK_MAX: usize = 800;
-/// The lowest limit in a shutdown, which disconnects the clients of all slots that have not moved by its deadline.
-const WORK_MIN_LEAVING: usize = 400;
-/// A shutdown's batch may have one part in this many of the remaining work, because each batch takes time however small it is.
-const LEAVING_PARTS: usize = 4;
+/// A shutdown is late if it would need more than this share of its remaining time.
+const TIME_SHARE_LEAVING: f64 = 0.8;
 const TARGET_PAUSE: Duration = Duration::from_millis(200);
 const REST_MAX: Duration = Duration::from_secs(2);
 
@@ -34,24 +32,30 @@ pub(super) struct Batch {
 
 pub(super) struct Pace {
     work_limit: usize,
+    last_work: usize,
+    last_pause: Duration,
 }
 
 impl Default for Pace {
     fn default() -> Pace {
         Pace {
             work_limit: WORK_MIN,
+            last_work: 0,
+            last_pause: Duration::ZERO,
         }
     }
 }
 
 impl Pace {
     /// Takes the first of these slots, up to the limit on work. A slot that exceeds the limit shares its batch with no other work.
-    pub fn fill(&self, slots: &[Slot], work: &SlotWork, is_leaving: bool) -> Batch {
-        let limit = if is_leaving {
-            let part = work.values().sum::<usize>() / LEAVING_PARTS;
-            self.work_limit.max(WORK_MIN_LEAVING).max(part)
-        } else {
-            self.work_limit
+    ///
+    /// A shutdown disconnects the clients of the slots that have not moved in its `time_left`, so its batches double while it is late.
+    pub fn fill(&self, slots: &[Slot], work: &SlotWork, time_left: Option<Duration>) -> Batch {
+        let limit = match time_left {
+            Some(time_left) if self.is_late(work, time_left) => {
+                self.work_limit.max(2 * self.last_work)
+            }
+            _ => self.work_limit,
         };
 
         let mut batch = Batch::default();
@@ -67,8 +71,15 @@ impl Pace {
         batch
     }
 
+    /// Whether this work would take too long in batches like the last one.
+    fn is_late(&self, work: &SlotWork, time_left: Duration) -> bool {
+        let batches = work.values().sum::<usize>() as f64 / self.last_work.max(1) as f64;
+        batches * self.last_pause.as_secs_f64() > time_left.as_secs_f64() * TIME_SHARE_LEAVING
+    }
+
     /// Sizes the next batch by the pause that this much work has caused. Returns how long to rest before it.
     pub fn adjust(&mut self, work: usize, pause: Duration) -> Duration {
+        (self.last_work, self.last_pause) = (work, pause);
         let excess = pause.div_duration_f64(TARGET_PAUSE);
         let fitting = (work as f64 / excess) as usize;
         self.work_limit = fitting.min(2 * self.work_limit).clamp(WORK_MIN, WORK_MAX);
@@ -81,15 +92,15 @@ mod tests {
     use super::*;
 
     /// The next batch, if each slot has this much work.
-    fn next(pace: &Pace, work: usize, is_leaving: bool) -> Batch {
+    fn next(pace: &Pace, work: usize) -> Batch {
         let slots: Vec<Slot> = Slot::of_names().collect();
         let work: SlotWork = slots.iter().map(|slot| (*slot, work)).collect();
-        pace.fill(&slots, &work, is_leaving)
+        pace.fill(&slots, &work, None)
     }
 
     #[test]
     fn a_larger_population_moves_in_fewer_slots_at_once() {
-        let batches = [0, 1, 5, 50, 5_000].map(|work| next(&Pace::default(), work, false));
+        let batches = [0, 1, 5, 50, 5_000].map(|work| next(&Pace::default(), work));
         let sizes = batches.map(|batch| (batch.slots.len(), batch.is_full));
         assert_eq!(
             sizes,
@@ -101,7 +112,7 @@ mod tests {
     fn batches_grow_gradually_and_shrink_at_once() {
         let mut pace = Pace::default();
         let limits = [0, 10, 10, 10, 400, 5_000].map(|millis| {
-            pace.adjust(next(&pace, 5, false).work, Duration::from_millis(millis));
+            pace.adjust(next(&pace, 5).work, Duration::from_millis(millis));
             pace.work_limit
         });
         assert_eq!(limits, [200, 400, 800, 800, 400, 100]);
@@ -114,26 +125,39 @@ mod tests {
         assert_eq!(rests, [125, 1_250, 2_000]);
     }
 
-    #[test]
-    fn a_shutdown_moves_large_batches_however_slow_the_last_one_was() {
-        let mut pace = Pace::default();
-        pace.adjust(100, Duration::from_secs(5));
-        let slots: Vec<Slot> = Slot::of_names().take(200).collect();
-        let work: SlotWork = slots.iter().map(|slot| (*slot, 5)).collect();
-        assert_eq!(pace.fill(&slots, &work, true).work, WORK_MIN_LEAVING);
+    /// The pauses of a shutdown that has ten seconds for 1,000 slots, if a batch takes 50 ms and half a millisecond per session.
+    fn shutdown_pauses(sessions_per_slot: usize) -> Vec<Duration> {
+        let slots = Slot::of_names().take(1_000);
+        let mut work: SlotWork = slots.map(|slot| (slot, sessions_per_slot)).collect();
+        let (mut pace, mut pauses) = (Pace::default(), Vec::new());
+        while !work.is_empty() {
+            let slots: Vec<Slot> = work.keys().copied().collect();
+            let time_left = Duration::from_secs(10).saturating_sub(pauses.iter().sum());
+            let batch = pace.fill(&slots, &work, Some(time_left));
+            let pause = Duration::from_micros(50_000 + 500 * batch.work as u64);
+
+            pace.adjust(batch.work, pause);
+            pauses.push(pause);
+            work.retain(|slot, _| !batch.slots.contains(slot));
+        }
+        pauses
     }
 
     #[test]
-    fn a_shutdown_needs_few_batches_for_many_sessions() {
-        let slots = Slot::of_names().take(1_000);
-        let mut work: SlotWork = slots.map(|slot| (slot, 100)).collect();
-        let mut batches = 0;
-        while !work.is_empty() {
-            let slots: Vec<Slot> = work.keys().copied().collect();
-            let batch = Pace::default().fill(&slots, &work, true);
-            work.retain(|slot, _| !batch.slots.contains(slot));
-            batches += 1;
-        }
-        assert!(batches < 25, "{batches}");
+    fn a_shutdown_with_enough_time_keeps_its_pauses_short() {
+        let pauses = shutdown_pauses(6);
+        assert!(
+            pauses.iter().all(|pause| *pause <= TARGET_PAUSE),
+            "{pauses:?}"
+        );
+    }
+
+    #[test]
+    fn a_shutdown_with_many_sessions_lengthens_its_pauses_to_end_in_time() {
+        let pauses = shutdown_pauses(18);
+        assert!(
+            pauses.iter().sum::<Duration>() < Duration::from_secs(10),
+            "{pauses:?}"
+        );
     }
 }
