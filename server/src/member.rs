@@ -17,20 +17,21 @@ mod local_ca;
 mod lost_cluster;
 pub(crate) mod record;
 mod record_cache;
+mod relays;
 mod removal;
 mod replacement;
 mod requests;
 mod saved_pins;
 pub(crate) mod server_streams;
 mod shedding;
+mod shutdown;
 mod unsupported;
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use eider_admin::commands::{Answers, ClusterCommands};
+use eider_admin::commands::ClusterCommands;
 use eider_admin::operations::Caller;
 use eider_admin::runtime::health;
 use eider_admin::socket;
@@ -51,7 +52,6 @@ use parking_lot::Mutex;
 use raft_store::{FatalWatch, Store};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OnceCell, watch};
-use tokio_util::sync::CancellationToken;
 
 use self::autoscaling::Instance;
 use self::certificate_store::SharedRecords;
@@ -61,6 +61,7 @@ use self::duties::{FORWARDED_CHANNEL, PEER_CHANNEL};
 use self::failed_logins::FAILED_LOGINS;
 use self::joining::join;
 use self::record_cache::RecordCache;
+use self::relays::Relays;
 use self::requests::{BOSH, COMMAND, MemberForwarder, OtherMembers, REGISTRATION, Registrations};
 use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::server::core::Core;
@@ -75,14 +76,6 @@ const READINESS_INTERVAL: Duration = Duration::from_secs(1);
 const KEEPER_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPER_UNREACHABLE: &str =
     "cannot reach the member that coordinates the cluster (the keeper)";
-/// How long answers from other members may take when all members are stopping.
-const PEER_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a stopping leader waits for another member to take over the Raft leadership.
-const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for handing the cluster's only Raft vote to another member, which takes about ten round trips.
-const PASS_VOTE_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a stopping voter waits for another member to replace it. Slots move meanwhile.
-const MOVE_VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state of a running member, shared by its listeners and by the cluster's callbacks.
 struct Member {
@@ -110,8 +103,7 @@ struct Member {
     cluster_commands: Arc<MemberCommands>,
     pub store: Store,
     record_cache: RecordCache,
-    /// The earliest time at which the next client of a failed home may be disconnected.
-    pub next_disconnect: Mutex<Instant>,
+    relays: Relays,
     pub redirects: Redirects,
     /// Each notification closes one connection whose resumable session has moved to another member.
     shed_connection: tokio::sync::Notify,
@@ -261,7 +253,7 @@ async fn build_member(
         cluster_commands,
         store: joined.store.clone(),
         record_cache: RecordCache::default(),
-        next_disconnect: Mutex::new(Instant::now()),
+        relays: Relays::new(setup.lifecycle.hard_stop()),
         shed_connection: tokio::sync::Notify::new(),
         bosh: OnceCell::new(),
         setup,
@@ -450,111 +442,6 @@ impl Member {
             forwarder: Some(Arc::new(forwarder)),
             cluster: Some(self.cluster_commands.clone()),
         });
-    }
-
-    /// Shuts down gracefully. Slots move to other members if possible. The sessions of the remaining slots are saved before
-    /// another member takes them.
-    async fn leave(&self, election: &KeeperElection, rebalancer: &Rebalancer, store: Store) {
-        let (setup, config) = (&self.setup, self.setup.reloader.current());
-        let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
-        // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
-        let no_majority = CancellationToken::new();
-        let (watched, cancel) = (store.clone(), no_majority.clone());
-        let watching = tasks::spawn(async move {
-            watched.majority_lost().await;
-            tracing::info!("no majority is left: this member is stopping without a handover");
-            cancel.cancel();
-        });
-        let leaving = async {
-            // Give away the slots and the vote, and announce the shutdown. A keeper keeps its role until its sessions are saved.
-            let announce = async {
-                tokio::join!(rebalancer.leave(grace / 2), self.give_up_vote());
-                election.leave().await;
-            };
-            no_majority.run_until_cancelled(announce).await;
-            // Wait for slots that are just being taken, because their sessions must be saved too.
-            self.takeover_lock.lock().await
-        };
-        let takeover_lock = setup
-            .lifecycle
-            .hard_stop()
-            .run_until_cancelled(leaving)
-            .await;
-        // Stop answering commands, and take the core away while no slot can arrive. The drain then saves its sessions.
-        setup.commands.send_replace(Answers::Nothing);
-        let core = self.core.lock().take();
-        drop(takeover_lock);
-        if let Some(core) = core {
-            let mut drain = pin!(server::drain(
-                &config,
-                &setup.lifecycle,
-                core,
-                &*self.storage
-            ));
-            tokio::select! {
-                () = &mut drain => {}
-                () = self.abandon_peers(rebalancer, &no_majority) => drain.await,
-            }
-        }
-        // All writes are finished. Give up the keeper's role, mark this run as gone in the slot table, and release the lock for
-        // ordering certificates. Then pass on the vote and the Raft leadership.
-        let hand_over = async {
-            election.give_away().await;
-            rebalancer.end().await;
-            self.acme_records.leave().await;
-            self.pass_vote(rebalancer).await;
-            if let Err(error) = store
-                .drain(tokio::time::Instant::now() + LEADERSHIP_TIMEOUT)
-                .await
-            {
-                tracing::warn!(
-                    "cannot transfer the leadership; the other members must elect a leader: {error}"
-                );
-            }
-        };
-        no_majority.run_until_cancelled(hand_over).await;
-        watching.abort();
-        store.shutdown().await;
-    }
-
-    /// Has the leader move this member's vote to one that stays, so that several members can stop at once.
-    async fn give_up_vote(&self) {
-        let deadline = tokio::time::Instant::now() + MOVE_VOTE_TIMEOUT;
-        let is_moved = self.store.announce_stop(deadline).await.is_ok()
-            && tokio::time::timeout_at(deadline, self.store.vote_moved())
-                .await
-                .is_ok();
-        if !is_moved {
-            tracing::warn!(
-                "cannot move this member's vote: stop no other member until this one is back or replaced"
-            );
-        }
-    }
-
-    /// Passes this member's vote on. A cluster of two has one voter, and without that vote the other member would lose its lease.
-    async fn pass_vote(&self, rebalancer: &Rebalancer) {
-        let mut candidates = rebalancer.staying();
-        // Keep those whose published record says that they accept a vote.
-        candidates.retain(|member| {
-            let part = record::of(&self.store, *member).and_then(|details| details.part);
-            part.is_some_and(|part| part.takes_vote)
-        });
-        let deadline = tokio::time::Instant::now() + PASS_VOTE_TIMEOUT;
-        if !candidates.is_empty() && !self.store.pass_vote(&candidates, deadline).await {
-            tracing::warn!(
-                "no other member has taken this member's vote: the cluster is down until this member is back"
-            );
-        }
-    }
-
-    /// Waits until no member is left to take over, and then makes sessions stop waiting for answers from other members.
-    async fn abandon_peers(&self, rebalancer: &Rebalancer, no_majority: &CancellationToken) {
-        loop {
-            tokio::time::sleep(PEER_ANSWER_TIMEOUT).await;
-            if no_majority.is_cancelled() || rebalancer.staying().is_empty() {
-                return self.peers.abandon();
-            }
-        }
     }
 
     /// Serves a wire that another member has opened for anything other than a client's stream. `kind` is the wire's first byte,

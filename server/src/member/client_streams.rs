@@ -33,8 +33,6 @@ use super::{Member, record, requests, shedding};
 /// Wire kind (the first byte of a wire): the stream of an authenticated client. It is followed by the slot table revision that
 /// names the receiver as the home, and by the stream's state.
 pub(super) const CLIENT: u8 = b'C';
-/// The rate at which the clients of a failed home are disconnected. Without a limit, they would all reconnect at once.
-const DISCONNECTS_PER_SECOND: u32 = 2_000;
 /// How long a forwarded client waits for a new home to become ready.
 const HOME_READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a waiting client checks for a link to its home.
@@ -118,7 +116,6 @@ impl Member {
                 } => (client, home, shed_from),
                 ClientHandling::Disconnect => return,
             };
-            let stop = self.setup.lifecycle.soft_stop().clone();
             // Boxed, so that the tasks of local sessions need no memory for it.
             let shed = Box::pin(shedding::until_shed(
                 &self,
@@ -127,14 +124,14 @@ impl Member {
             ));
             let returned = tokio::select! {
                 returned = eider_cluster::relay(&mut client, home) => returned,
-                () = stop.cancelled() => None,
+                () = self.relays.until_closed() => return,
                 () = shed => None,
             };
             // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state. Without
             // that, the relay has ended for good, for example because the home has failed.
             let returned = returned.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
             let Some((revision, state)) = returned else {
-                return self.pace_disconnect().await;
+                return self.relays.pace_disconnect().await;
             };
             routing = Box::pin(self.clone().route_forwarded(state, revision, client));
         }
@@ -179,14 +176,13 @@ impl Member {
         Authenticated::from_handover(state, socket, &home).await
     }
 
-    /// The shutdown signal at which this member stops routing a client. That is the start of the shutdown (soft stop), unless the
-    /// stream can be given back to the member that has its socket. Such a stream is still given back until the shutdown's deadline
-    /// (hard stop).
+    /// The shutdown signal at which this member stops routing a client. That is the end of its relays, unless the stream can be
+    /// given back to the member that has its socket. Such a stream is still given back until the shutdown's deadline (hard stop).
     fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
         if is_given_back {
             self.setup.lifecycle.hard_stop()
         } else {
-            self.setup.lifecycle.soft_stop()
+            &self.relays.ended
         }
     }
 
@@ -208,7 +204,7 @@ impl Member {
         }
         let home_ready = timeout_at(authenticated.deadline.into(), self.wait_for_home(slot));
         let can_give_back = authenticated.transport.can_give_back();
-        // During a shutdown, routing goes on only for a stream whose session is moving and which can be given back.
+        // After the relays have ended, routing goes on only for a stream whose session is moving and which can be given back.
         let stop = self.stop_for(can_give_back && authenticated.moved_session.is_some());
         let Some(Ok(Some((view, home)))) = stop.run_until_cancelled(home_ready).await else {
             return ClientHandling::Disconnect;
@@ -289,17 +285,6 @@ impl Member {
             && self.redirects.try_redirect(&client.identity.account);
         is_allowed.then_some(address)
     }
-
-    /// Delays a disconnection, to keep to `DISCONNECTS_PER_SECOND`.
-    async fn pace_disconnect(&self) {
-        let disconnect_at = {
-            let mut next = self.next_disconnect.lock();
-            let disconnect_at = (*next).max(Instant::now());
-            *next = disconnect_at + Duration::from_secs(1) / DISCONNECTS_PER_SECOND;
-            disconnect_at
-        };
-        tokio::time::sleep_until(disconnect_at.into()).await;
-    }
 }
 
 /// Returns a stream to the member that has the socket. After the signal `give_back`, that member treats what is written as the
@@ -314,11 +299,16 @@ async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()>
     client.shutdown().await
 }
 
-/// Routes the stream of a connected session to the new home when its slot moves. A member that is shutting down can no longer
-/// relay a stream, but can still give it back to the member that has the socket.
+/// Routes the stream of a connected session to the new home when its slot moves. A member that is shutting down gives a stream
+/// back to the member that has the socket. It relays its own only for a while, and then closes them without a stream error, so their
+/// sessions must be resumable.
 impl StreamForwarder for Member {
-    fn can_carry(&self, stream: &ClientStream) -> bool {
-        stream.can_give_back() || !self.setup.lifecycle.soft_stop().is_cancelled()
+    fn can_carry(&self, stream: &ClientStream, is_resumable: bool) -> bool {
+        let stop = match is_resumable {
+            true => &self.relays.ended,
+            false => self.setup.lifecycle.soft_stop(),
+        };
+        stream.can_give_back() || !stop.is_cancelled()
     }
 
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>) {

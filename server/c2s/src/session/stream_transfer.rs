@@ -67,7 +67,8 @@ impl Session {
     /// Returns the object that forwards the stream to the next home, if the account is moving and the stream can be forwarded.
     fn onward(&self) -> Option<Arc<dyn StreamForwarder>> {
         let (onward, stream) = (&self.pending_move.as_ref()?.onward, self.stream.as_ref()?);
-        onward.can_carry(stream).then(|| onward.clone())
+        let can_carry = onward.can_carry(stream, self.outlasts_stream());
+        can_carry.then(|| onward.clone())
     }
 
     /// Detaches a stream that can be carried, and prepares the session for saving.

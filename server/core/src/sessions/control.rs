@@ -58,7 +58,7 @@ pub struct MovePreparation {
 
 /// Forwards client streams to the cluster members to which their sessions have moved.
 pub trait StreamForwarder: Send + Sync {
-    fn can_carry(&self, stream: &ClientStream) -> bool;
+    fn can_carry(&self, stream: &ClientStream, is_resumable: bool) -> bool;
 
     /// Forwards the stream that the future yields, once its pending output is written.
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>);
