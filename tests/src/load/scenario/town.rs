@@ -166,6 +166,7 @@ impl Town<'_> {
         let members = self.options.town_members;
         let routes: Vec<usize> = (0..usize::from(members)).collect();
         let addresses = self.servers.addresses();
+        let empty_kib = self.servers.resident_kib();
         let mark = self.servers.mark().await?;
         let people = People::log_in(layout, &addresses, &routes, history_end).await?;
         let cost = self.servers.cost_since(mark).await?;
@@ -176,6 +177,13 @@ impl Town<'_> {
         let row = row.note(format!("for {logins} people"));
         self.report.add(cost.per(logins.into(), row));
         self.servers.await_quiet(members).await?;
+
+        let growth_kib = self.servers.resident_kib().saturating_sub(empty_kib);
+        self.add_value(
+            "memory",
+            growth_kib as f64 / f64::from(logins),
+            "KiB per person",
+        );
         Ok(people)
     }
 

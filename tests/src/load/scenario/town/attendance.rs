@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::load::scenario::talk::schedule::Population;
 
+/// A delay is printed, for comparison with the members' logs, if it exceeds the last printed one by this much.
+const PRINTED_STEP: Duration = Duration::from_millis(250);
+
 /// The report of one district, or the sum of all. The counts begin with each phase.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Status {
@@ -84,6 +87,7 @@ pub struct Attendance {
     first: u32,
     states: Vec<State>,
     last_return: Option<Instant>,
+    longest_printed: Duration,
     pub counts: Status,
 }
 
@@ -93,12 +97,14 @@ impl Attendance {
             first: population.first,
             states: vec![State::Away; population.people as usize],
             last_return: None,
+            longest_printed: Duration::ZERO,
             counts: Status::default(),
         }
     }
 
     pub fn reset_counts(&mut self) {
         self.last_return = None;
+        self.longest_printed = Duration::ZERO;
         self.counts = Status::default();
     }
 
@@ -136,8 +142,16 @@ impl Attendance {
 
     /// Records the arrival of a message, unless its writer or its reader has been away since it was due.
     pub fn record_delay(&mut self, writer: u32, reader: u32, due: Instant) {
-        if self.is_present_since(writer, due) && self.is_present_since(reader, due) {
-            self.counts.delays.push(due.elapsed().as_nanos() as u64);
+        if !self.is_present_since(writer, due) || !self.is_present_since(reader, due) {
+            return;
+        }
+
+        let delay = due.elapsed();
+        self.counts.delays.push(delay.as_nanos() as u64);
+        if delay > self.longest_printed + PRINTED_STEP {
+            self.longest_printed = delay;
+            let now = eider_xmpp::datetime::format(eider_base::clock::timestamp().0);
+            eprintln!("town: a message arrived at {now}, after {delay:.1?}");
         }
     }
 

@@ -168,6 +168,16 @@ impl Servers {
         }
     }
 
+    /// The resident memory of the servers, without their database.
+    pub fn resident_kib(&self) -> u64 {
+        match &self.running {
+            Running::Eider(members) => members.resident_kib(),
+            Running::Ejabberd { nodes, .. } => {
+                nodes.servers.iter().map(|node| node.resident_kib()).sum()
+            }
+        }
+    }
+
     pub async fn mark(&mut self) -> Result<Mark> {
         self.statistics.reset().await?;
         Ok(Mark {

@@ -84,7 +84,7 @@ pub struct Statements(Vec<Statement>);
 impl Statements {
     pub fn commits(&self) -> f64 {
         let commits = self.0.iter().filter(|one| one.is_commit());
-        commits.map(|one| one.calls).sum()
+        commits.fold(0.0, |sum, one| sum + one.calls)
     }
 
     /// The calls of all statements that are not commits.
