@@ -25,6 +25,8 @@ const DATABASE_SETTINGS: [&str; 2] = ["fsync=off", "max_connections=300"];
 const VOTERS: usize = 3;
 const SLOTS: u64 = eider_base::slots::SLOTS as u64;
 const DOMAIN_SLOTS: u64 = eider_base::slots::DOMAIN_SLOTS as u64;
+/// In a large cluster, chance may leave one of this many members without a slot of remote domains.
+const MEMBERS_PER_EMPTY_SHARE: usize = 20;
 /// Digits in a member's name.
 const MEMBER_DIGITS: usize = 16;
 
@@ -268,16 +270,16 @@ impl Cluster {
         };
         // The slots of remote domains move last, and are too few to be spread as evenly.
         let domains = up.iter().map(|member| member["domain_slots"].as_u64());
-        let has_domains = domains.clone().all(|share| share > Some(0))
+        let without_domains = domains.clone().filter(|share| *share <= Some(0)).count();
+        let has_domains = without_domains <= running.len() / MEMBERS_PER_EMPTY_SHARE
             && domains.flatten().sum::<u64>() == DOMAIN_SLOTS;
-        // A member's share may differ from an even one by 15 %.
         let even = SLOTS / running.len() as u64;
         let is_even = shares.len() == running.len()
             && has_domains
             && shares.iter().sum::<u64>() == SLOTS
             && shares
                 .iter()
-                .all(|share| share.abs_diff(even) * 100 <= even * 15);
+                .all(|share| share.abs_diff(even) <= share_tolerance(even));
         Ok((is_even || up.iter().any(does_not_spread)).then_some(shares))
     }
 
@@ -348,6 +350,12 @@ impl Cluster {
         let running = others.find(|member| self.members[*member].runs());
         running.expect("another one runs")
     }
+}
+
+/// How far a member's share of the slots may differ from an even one: by 15 %, or by 4.5 standard deviations if that is more.
+/// Slots are placed by a hash, so the standard deviation is about the square root of the share.
+fn share_tolerance(even: u64) -> u64 {
+    (even * 15 / 100).max(even.isqrt() * 9 / 2)
 }
 
 /// The member's view of the keeper, from its log; `None` if it is not running.
