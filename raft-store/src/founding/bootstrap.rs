@@ -16,7 +16,7 @@ use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;
 
-/// How often a hello is sent to the discovered addresses until this run is registered.
+/// How often a hello is sent to the discovered addresses without a connection, until this run is registered.
 const GREET_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task that establishes and monitors this member's place in a cluster.
@@ -86,7 +86,11 @@ impl Bootstrap {
             loop {
                 sleep(parts.clock.wait(GREET_INTERVAL)).await;
                 let limit = parts.clock.wait(parts.transport.connect_timeout());
-                let addresses = search.found().0;
+                let mut addresses = search.found().0;
+                // Greeting a connected peer would only cost both sides another handshake.
+                let peers = link.peers();
+                addresses
+                    .retain(|address| !peers.iter().any(|peer| peer.addresses.contains(address)));
                 join_all(addresses.iter().map(|address| link.greet(address, limit))).await;
             }
         };
