@@ -1,5 +1,6 @@
 //! Status reports about this member and, on the leader, about all others.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -170,6 +171,15 @@ impl Store {
             watches: core.machine().hub().watches(),
             frames_dropped: core.link().dropped_frames(),
         })
+    }
+
+    /// The runs that have not been declared dead, including this one. It costs far less than [`Store::status`], and fails in the
+    /// same cases.
+    pub fn live_runs(&self) -> Result<BTreeMap<MemberId, Incarnation>, Error> {
+        let state = self.state()?;
+        let live = state.members().iter().filter(|(_, row)| row.live);
+        let runs = live.map(|(member, row)| (member, row.incarnation));
+        Ok(runs.collect())
     }
 
     fn members(&self) -> Vec<MemberStatus> {

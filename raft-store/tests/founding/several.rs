@@ -286,6 +286,23 @@ async fn an_old_backup_is_found_out() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_is_listed_as_live_until_its_lease_expires() {
+    let (world, machines, mut members) = start_three_voters(56).await;
+    let leads = |member: &Member| member.store.inspect().leading;
+    let index = members.iter().position(|member| !leads(member));
+    let index = index.expect("there is a follower");
+    let follower = members[index].store.status().expect("open");
+    world.kill(&machines[index], members.remove(index));
+
+    let mut runs = members[0].store.live_runs().expect("open");
+    assert_eq!(runs.len(), 3);
+    assert_eq!(runs.remove(&follower.member), follower.incarnation);
+
+    sleep(Duration::from_secs(15)).await;
+    assert_eq!(members[0].store.live_runs().expect("open"), runs);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_without_a_quorum_says_so_at_once() {
     let (world, machines, members) = start_three_voters(56).await;
     sleep(Duration::from_secs(3)).await;

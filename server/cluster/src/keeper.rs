@@ -222,13 +222,7 @@ impl KeeperElection {
 
     /// The runs that have not been declared dead, including this one. `None` if the store cannot answer.
     pub(crate) fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
-        let members = self.store.status().ok()?.members.into_iter();
-        let live = members.filter_map(|member| match member.run {
-            // The member's latest run, and whether that run is live.
-            Some((run, true)) => Some((member.member, run)),
-            _ => None,
-        });
-        Some(live.collect())
+        self.store.live_runs().ok()
     }
 
     /// The keeper record and its revision; the inner `None` means that there has never been a keeper. `None` if the store cannot

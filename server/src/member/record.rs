@@ -117,8 +117,8 @@ pub(super) fn cached(
 
 /// The records of all members that have published one.
 fn all(store: &Store) -> impl Iterator<Item = MemberDetails> {
-    let members = store.status().into_iter().flat_map(|status| status.members);
-    members.filter_map(|member| of(store, member.member))
+    let members = store.live_runs().unwrap_or_default().into_keys();
+    members.filter_map(|member| of(store, member))
 }
 
 /// Whether every running member has this archive database in its configuration.

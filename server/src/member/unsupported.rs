@@ -31,8 +31,8 @@ fn runs(store: &Store, cache: &RecordCache, own: Run) -> Vec<(MemberId, Run)> {
         let incarnation = found.owner?.0;
         (!is_supported).then_some((member, Run { incarnation, ..own }))
     };
-    let members = store.status().into_iter().flat_map(|status| status.members);
-    members.filter_map(|one| unsupported(one.member)).collect()
+    let members = store.live_runs().unwrap_or_default().into_keys();
+    members.filter_map(unsupported).collect()
 }
 
 /// Fails if an unsupported member is running. If such a member has stopped, waits until its lease, and with it its record, expires.
