@@ -20,7 +20,7 @@ use eider_storage::{
 use eider_xmpp::jid::{BareJid, Jid};
 use futures_util::future::try_join_all;
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
@@ -261,6 +261,8 @@ pub struct AccountCache {
     version: AtomicU64,
     /// When any account was last invalidated. It is set before the entry is removed.
     invalidated_at: Mutex<Instant>,
+    /// Counts the invalidations by a predicate. `Cache::retain` skips the loads in progress, so each load compares this instead.
+    purges: RwLock<u64>,
     peers: Peers,
     /// The accounts that may have push registrations, whether they are cached or not.
     pub registered: Registered,
@@ -282,6 +284,7 @@ impl AccountCache {
             cache: Cache::new(entries),
             version: AtomicU64::new(0),
             invalidated_at: Mutex::new(Instant::now()),
+            purges: RwLock::new(0),
             peers,
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
@@ -321,6 +324,7 @@ impl AccountCache {
             Ok(cached) => return Ok(cached),
             Err(guard) => guard,
         };
+        let purges = self.purges();
         let record = match account.localpart() {
             Some(localpart) => {
                 self.storage
@@ -331,7 +335,7 @@ impl AccountCache {
         };
         let loaded = self.complete(account, record).await?;
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
-        let _ = guard.insert(loaded.clone());
+        self.unless_purged(purges, || drop(guard.insert(loaded.clone())));
         Ok(loaded)
     }
 
@@ -340,13 +344,14 @@ impl AccountCache {
         let Some(Err(guard)) = self.cache.get_value_or_guard_async(account).now_or_never() else {
             return;
         };
-        // A later invalidation cancels the guard.
+        let purges = self.purges();
+        // A later invalidation cancels the guard, or counts as a purge.
         if *self.invalidated_at.lock() >= read_after {
             return;
         }
 
         if let Ok(loaded) = self.complete(account, Some(record)).await {
-            let _ = guard.insert(loaded);
+            self.unless_purged(purges, || drop(guard.insert(loaded)));
         }
     }
 
@@ -375,13 +380,13 @@ impl AccountCache {
             return Ok(());
         }
 
+        let purges = self.purges();
         let records = self.storage.account_logins(host, &names).await?;
         let mut completing = Vec::new();
         for ((account, guard), record) in missing.into_iter().zip(records) {
-            completing.push(
-                self.complete(account, record)
-                    .map_ok(move |loaded| drop(guard.insert(loaded))),
-            );
+            completing.push(self.complete(account, record).map_ok(move |loaded| {
+                self.unless_purged(purges, move || drop(guard.insert(loaded)));
+            }));
         }
         try_join_all(completing).await.map(drop)
     }
@@ -503,24 +508,40 @@ impl AccountCache {
 
     /// Invalidates all accounts on this member for which `is_stale` returns true.
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
-        self.note_invalidation();
-        self.cache.retain(|account, _| !is_stale(account.as_str()));
+        self.purge(|account, _| is_stale(account.as_str()));
         // Changes may have been missed, so the set of accounts with push must be read again too.
         self.registered.invalidate();
     }
 
     /// Invalidates accounts that a live member has handed over. Unlike after a failover, none of its changes were missed.
     pub fn forget_moved(&self, has_moved: impl Fn(&str) -> bool) {
-        self.note_invalidation();
-        self.cache.retain(|account, _| !has_moved(account.as_str()));
+        self.purge(|account, _| has_moved(account.as_str()));
     }
 
     /// Invalidates the cached accounts on this member for which `is_stale` returns true.
     pub(crate) fn forget_matching(&self, is_stale: impl Fn(&CachedAccount) -> bool) {
-        self.note_invalidation();
-        self.cache
-            .retain(|_, known| !known.as_deref().is_some_and(&is_stale));
+        self.purge(|_, known| known.as_deref().is_some_and(&is_stale));
         self.version.fetch_add(1, Ordering::Release);
+    }
+
+    /// Removes the stale entries, and keeps all loads in progress from inserting theirs.
+    fn purge(&self, is_stale: impl Fn(&BareJid, &MaybeAccount) -> bool) {
+        self.note_invalidation();
+        *self.purges.write() += 1;
+        self.cache
+            .retain(|account, known| !is_stale(account, known));
+    }
+
+    fn purges(&self) -> u64 {
+        *self.purges.read()
+    }
+
+    /// Runs `insert` if the count of purges is still `before`. The lock makes a later purge see the new entry.
+    fn unless_purged(&self, before: u64, insert: impl FnOnce()) {
+        let purges = self.purges.read();
+        if *purges == before {
+            insert();
+        }
     }
 
     fn note_invalidation(&self) {
@@ -542,77 +563,4 @@ impl std::fmt::Debug for AccountCache {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::account::reach::PrivacyList;
-
-    fn cached(blocked: &[&str]) -> Arc<CachedAccount> {
-        let bare = BareJid::parse("anna@localhost").unwrap();
-        Arc::new(CachedAccount {
-            id: AccountId(1),
-            disabled: false,
-            status: AccountStatus::default(),
-            pending_requests: 0,
-            archive_preferences: None,
-            owed: Owed::default(),
-            push: None,
-            privacy: None,
-            states: None,
-            bare,
-            blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
-            barriers: Arc::default(),
-            config: tokio::sync::watch::channel(Arc::default()).1,
-        })
-    }
-
-    #[test]
-    fn an_account_that_blocks_its_domain_does_not_block_itself() {
-        let cached = cached(&["localhost"]);
-        let blocks = |jid: &str| !cached.allows(&Jid::parse(jid).unwrap(), PrivacyList::Skip);
-        assert!(blocks("bert@localhost/x") && blocks("localhost"));
-        assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
-    }
-
-    fn limit(archived: bool, rows_max: u64) -> OfflineLimit {
-        OfflineLimit {
-            archived,
-            rows_max,
-            bytes_max: 100,
-        }
-    }
-
-    #[test]
-    fn a_message_dropped_before_its_commit_no_longer_counts() {
-        let cached = cached(&[]);
-        let now = Instant::now();
-        let has_room = || cached.owed.has_room(0, &limit(true, 1), now);
-        cached.owed.settle(now);
-        let uncommitted = Counted::new(cached.clone(), true, 10);
-        assert_eq!(has_room(), Some(false));
-        drop(uncommitted);
-        assert_eq!(has_room(), Some(true));
-        let stored = Counted::new(cached.clone(), true, 10);
-        stored.stored();
-        assert_eq!(cached.owed.has_room(0, &limit(true, 2), now), Some(true));
-        drop(stored);
-        assert_eq!(has_room(), Some(false));
-        let other = cached.owed.has_room(0, &limit(false, 1), now);
-        assert_eq!(other, Some(true), "each kind has its own bound");
-    }
-
-    #[test]
-    fn a_full_total_is_read_again_after_a_while_and_not_before() {
-        let cached = cached(&[]);
-        let now = Instant::now();
-        let mut total = DebtTotals::default();
-        total.archived.rows = 9;
-        cached.owed.set_total(total, now);
-        let has_room = |rows_max, now| cached.owed.has_room(0, &limit(true, rows_max), now);
-        assert_eq!(has_room(9, now), Some(false));
-        assert!(cached.owed.is_fresh(now));
-        let later = now + FULL_BACKLOG_TTL;
-        assert_eq!(has_room(9, later), None);
-        assert!(!cached.owed.is_fresh(later));
-        assert_eq!(has_room(10, later), Some(true));
-    }
-}
+mod tests;
