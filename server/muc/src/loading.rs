@@ -140,6 +140,7 @@ impl Task {
         };
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
+        let accounts: Vec<_> = clients.iter().map(|client| client.bare.clone()).collect();
         let (absent, clients): (Vec<_>, Vec<_>) =
             (clients.into_iter()).partition(|client| client.mailbox.lost_since().is_some());
         if !absent.is_empty() {
@@ -147,7 +148,9 @@ impl Task {
         }
         self.sessions_to_readmit = HashMap::new();
         // Find out which clients block anybody, because broadcasts check the block list only for those.
+        // The absent ones are checked when they rejoin, one after the other, so their accounts are read here too.
         let cache = &self.shared.cache;
+        cache.preload_local(accounts).await;
         stream::iter(&clients)
             .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(cache, client))
             .await;

@@ -103,6 +103,9 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: Vec<TakenSession>) -> 
     sessions.retain(|(saved, restored)| {
         register(parts, &saved.id, restored, &acknowledged[&saved.account])
     });
+    if parts.sessions.peers.is_member() {
+        preload_accounts(parts, &sessions);
+    }
     for (saved, restored) in sessions {
         if !may_be_owed.contains(&saved.account) {
             skip_catch_up(parts, &restored.handle);
@@ -111,6 +114,17 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: Vec<TakenSession>) -> 
         tasks::spawn(bind::run(parts.clone(), session));
     }
     unexpired
+}
+
+/// Reads the sessions' accounts in batches, before their first stanzas read them one by one. The move does not wait for it.
+fn preload_accounts(parts: &SessionParts, sessions: &[(SavedSession, Restored)]) {
+    let mut accounts = Vec::new();
+    for (_, restored) in sessions {
+        accounts.push(restored.handle.bare.clone());
+    }
+    let cache = parts.accounts.clone();
+    let reading = async move { cache.preload_local(accounts).await };
+    tasks::spawn(parts.draining.clone().run_until_cancelled_owned(reading));
 }
 
 /// Spares a restored session the catch-up, because its account was owed nothing when the session was taken. That still holds only

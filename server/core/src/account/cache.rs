@@ -5,7 +5,7 @@
 //! was in progress at that time does not insert a stale entry. Code that changes an account must call it from a task that runs
 //! to completion even if the requesting session ends.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use eider_storage::{
     LoginRecord, Storage, Trust,
 };
 use eider_xmpp::jid::{BareJid, Jid};
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::Cache;
@@ -35,6 +35,8 @@ use crate::spam::Correspondents;
 /// How long a full backlog's size is cached. It is then read again, because recent acknowledgements may not have been stored when
 /// it was read.
 const FULL_BACKLOG_TTL: Duration = Duration::from_secs(5);
+/// The most accounts that [`AccountCache::preload_local`] reads with one statement.
+const PRELOAD_ACCOUNTS_MAX: usize = 64;
 
 /// The size of an account's offline backlog, which is the stored messages that no client has acknowledged. It is read from the
 /// database once, and then counted in memory.
@@ -389,6 +391,28 @@ impl AccountCache {
             }));
         }
         try_join_all(completing).await.map(drop)
+    }
+
+    /// Like [`AccountCache::preload`], for any number of accounts on any hosts. Addresses on other servers are skipped. It stops
+    /// at the first error, which is left to the later read of each account.
+    pub fn preload_local(&self, accounts: Vec<BareJid>) -> BoxFuture<'_, ()> {
+        let mut by_host = HashMap::<String, Vec<BareJid>>::new();
+        for account in accounts {
+            if self.config.borrow().host(account.domain()).is_some() {
+                let host = account.domain().to_owned();
+                by_host.entry(host).or_default().push(account);
+            }
+        }
+
+        Box::pin(async move {
+            for (host, accounts) in &by_host {
+                for batch in accounts.chunks(PRELOAD_ACCOUNTS_MAX) {
+                    if self.preload(host, batch).await.is_err() {
+                        return;
+                    }
+                }
+            }
+        })
     }
 
     /// Reads the parts of an account that its record only mentions.

@@ -1,7 +1,5 @@
 //! Reads many accounts and rosters together, for the scans after a failover. No roster is cached then.
 
-use std::collections::HashMap;
-
 use eider_storage::AccountId;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
@@ -15,19 +13,16 @@ impl Presence {
     /// Caches accounts and their rosters. Errors are left to the caller's own read of each account, which then follows.
     pub(super) fn preload(&self, accounts: Vec<(BareJid, AccountId)>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut by_host = HashMap::<String, Vec<BareJid>>::new();
+            let mut names = Vec::new();
             let mut with_roster = Vec::new();
             for (account, id) in accounts {
                 if self.has_rosters(&account) {
                     with_roster.push(id);
                 }
-                let host = account.domain().to_owned();
-                by_host.entry(host).or_default().push(account);
+                names.push(account);
             }
 
-            for (host, accounts) in &by_host {
-                let _ = self.cache.preload(host, accounts).await;
-            }
+            self.cache.preload_local(names).await;
             let _ = self.rosters.preload(&with_roster).await;
         })
     }

@@ -166,3 +166,20 @@ async fn a_handover_keeps_other_accounts_and_the_set_of_those_with_push() {
     cache.forget_where(|name| name == ANNA);
     assert_ne!(cache.registered.version(), version);
 }
+
+#[tokio::test]
+async fn the_accounts_of_all_local_hosts_are_preloaded() {
+    let world = World::new("preload").await;
+    let cache = &world.cache;
+    let mut accounts = Vec::new();
+    for number in 0..PRELOAD_ACCOUNTS_MAX {
+        accounts.push(bare(&format!("nobody{number}@a.example")));
+    }
+    accounts.extend([ANNA, BERT, ANNA, "carl@remote.example"].map(bare));
+
+    cache.preload_local(accounts).await;
+    assert!(matches!(cache.cached(ANNA), Some(Some(_))));
+    assert!(matches!(cache.cached(BERT), Some(Some(_))));
+    assert!(matches!(cache.cached("nobody0@a.example"), Some(None)));
+    assert!(cache.cached("carl@remote.example").is_none());
+}
