@@ -18,7 +18,7 @@ use eider_base::{slots, tasks};
 use eider_cluster::{KeeperElection, Serving, SlotReadiness, SlotWork, Version, WireEnd};
 use eider_core::peers::{Peers, Pipe, messages};
 use eider_net::stream::Transport;
-use eider_storage::Timestamp;
+use eider_storage::{AccountId, Timestamp};
 use futures_util::future::{BoxFuture, join_all};
 use raft_store::Expect;
 use raft_store::ids::MemberId;
@@ -264,7 +264,7 @@ impl Member {
     }
 
     /// Discards cached data that the previous homes of these slots may have changed. If this member `gets_all_changes`, it keeps
-    /// the shared groups, the set of accounts with push, and the rosters of its own sessions.
+    /// the shared groups, the set of accounts with push, and the rosters and avatars of its own sessions.
     fn forget_about(&self, core: &Core, slots: &Slots, gets_all_changes: bool) {
         let is_in_slots = |name: &str| self.is_in(slots, name);
         if gets_all_changes {
@@ -274,14 +274,14 @@ impl Member {
                 .filter_map(|handle| handle.account)
                 .collect();
             core.dispatcher.cache.forget_moved(is_in_slots);
-            core.dispatcher
-                .rosters
-                .forget_except(|account| served.contains(&account));
+            let is_served = |account: AccountId| served.contains(&account);
+            core.dispatcher.rosters.forget_except(is_served);
+            core.extensions.avatars.forget_except(is_served);
         } else {
             core.dispatcher.cache.forget_where(is_in_slots);
             core.dispatcher.rosters.forget_all();
+            core.extensions.avatars.forget_all();
         }
-        core.extensions.avatars.forget_all();
         core.parts.writer.origin_ids().forget_where(is_in_slots);
         // Expect duplicates, because this member does not know what these accounts have sent recently.
         core.parts.resends.suspect_all(is_in_slots);

@@ -80,6 +80,12 @@ impl Avatars {
         self.public.clear();
     }
 
+    /// Like [`Avatars::forget_all`], but keeps the accounts that this member has been serving.
+    pub fn forget_except(&self, is_current: impl Fn(AccountId) -> bool) {
+        self.hashes.retain(|account, _| is_current(*account));
+        self.public.retain(|account, _| is_current(*account));
+    }
+
     /// Invalidates the hash of an account whose vCard was replaced in storage.
     pub fn forget(&self, account: AccountId) {
         self.hashes.remove(&account);
