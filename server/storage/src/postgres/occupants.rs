@@ -15,13 +15,15 @@ use crate::{AccountId, Error, RoomOccupant};
 const BATCH_MAX: usize = 64;
 
 // Deletes the rows that meet a condition, and writes those in the parameters of `bind_rows`, unless their room is gone.
+// A subquery around an array hides its length from the planner, which would otherwise plan each call again.
 macro_rules! write_and_delete {
     ($condition:literal) => {
         concat!(
             "WITH gone AS (DELETE FROM room_occupant WHERE ",
             $condition,
             ") INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
-             SELECT * FROM unnest($1::bigint[], $2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[], $7::smallint[]) u (room)
+             SELECT * FROM unnest((SELECT $1::bigint[]), $2::text[], $3::text[], $4::text[], $5::bytea[], $6::bigint[],
+             $7::smallint[]) u (room)
              WHERE EXISTS (SELECT FROM room WHERE id = u.room OFFSET 0)
              ON CONFLICT (room, jid) DO UPDATE SET nick = excluded.nick, role = excluded.role,
              presence = excluded.presence, heard = excluded.heard, live = excluded.live"
@@ -50,7 +52,7 @@ fn bind_rows<'a>(sql: &'static str, rows: &[(AccountId, &'a RoomOccupant)]) -> S
 /// The statement that replaces all occupants of a room.
 pub(super) fn replace(room: AccountId, occupants: &[RoomOccupant]) -> Statement<'_> {
     let rows: Vec<_> = occupants.iter().map(|new| (room, new)).collect();
-    let sql = write_and_delete!("room = $8 AND jid NOT IN (SELECT unnest($2::text[]))");
+    let sql = write_and_delete!("room = $8 AND jid NOT IN (SELECT unnest((SELECT $2::text[])))");
     bind_rows(sql, &rows).bind(room.0)
 }
 
@@ -69,9 +71,8 @@ async fn write(connection: &mut PooledConnection, changes: &[Change]) -> Result<
         removed.extend(change.removed.iter().map(String::as_str));
     }
 
-    // The first two conditions let any plan use the primary key.
     let sql = write_and_delete!(
-        "room = ANY($8::bigint[]) AND jid = ANY($9::text[]) AND (room, jid) IN (SELECT * FROM unnest($8::bigint[], $9::text[]))"
+        "(room, jid) IN (SELECT * FROM unnest((SELECT $8::bigint[]), $9::text[]))"
     );
     let statement = bind_rows(sql, &rows).bind(removed_from).bind(removed);
     connection.write(statement).await.map(drop)

@@ -162,8 +162,8 @@ impl Push for Postgres {
         // A locked row is being replaced by a newer marker. Waiting for it could deadlock with a commit of messages.
         // `LATERAL` forces a lookup for each marker. A join may scan the table, with all deleted rows that a backup still sees.
         let sql = "DELETE FROM push_due WHERE ctid = ANY (ARRAY
-                   (SELECT d.ctid FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (account, device, at), LATERAL
-                    (SELECT ctid FROM push_due WHERE account = u.account AND device = u.device AND at <= u.at
+                   (SELECT d.ctid FROM unnest((SELECT $1::bigint[]), $2::bigint[], $3::bigint[]) u (account, device, at),
+                    LATERAL (SELECT ctid FROM push_due WHERE account = u.account AND device = u.device AND at <= u.at
                      FOR UPDATE SKIP LOCKED) d))";
         let rows = markers.iter();
         let (accounts, keys, times): (Vec<i64>, Vec<i64>, Vec<i64>) = rows
