@@ -296,15 +296,25 @@ pub(super) async fn watermark(
     pooled: &mut PooledConnection,
     owner: AccountId,
 ) -> Result<Watermark, Error> {
+    Ok(watermark_and_end(pooled, owner).await?.0)
+}
+
+/// The owner's watermark, and a position above which it has no row.
+async fn watermark_and_end(
+    pooled: &mut PooledConnection,
+    owner: AccountId,
+) -> Result<(Watermark, Position), Error> {
     let sql = concat!(
         "SELECT greatest(o.acked_up_to, ",
         newest_row_watermark!(),
-        "), o.acked_above FROM archive_owner o WHERE o.owner = $1"
+        "), o.acked_above, coalesce(n.pos, 0)
+         FROM archive_owner o LEFT JOIN LATERAL archive_newest(o.owner) n ON true WHERE o.owner = $1"
     );
-    let row = pooled.optional(sqlx::query(sql).bind(owner.0)).await?;
-    row.map_or(Ok(Watermark::default()), |row| {
-        decode_watermark(get(&row, 0)?, get(&row, 1)?)
-    })
+    let Some(row) = pooled.optional(sqlx::query(sql).bind(owner.0)).await? else {
+        return Ok((Watermark::default(), Position(i64::MAX)));
+    };
+    let watermark = decode_watermark(get(&row, 0)?, get(&row, 1)?)?;
+    Ok((watermark, Position(get(&row, 2)?)))
 }
 
 /// The `WITH` clause `looked`: the next rows of the owner `$1` after the position `$2`, which are scanned for debts. The
@@ -354,8 +364,16 @@ pub(super) async fn debts(
     limit: u32,
     bytes_max: u64,
 ) -> Result<DebtPage, Error> {
-    let watermark = watermark(pooled, owner).await?;
+    let (watermark, end) = watermark_and_end(pooled, owner).await?;
     let after = after.max(watermark.acked_up_to);
+    if end <= after {
+        return Ok(DebtPage {
+            rows: Vec::new(),
+            up_to: after,
+            complete: true,
+        });
+    }
+
     let mut arguments = debt_arguments(owner, after, &watermark)?;
     let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
     arguments

@@ -12,14 +12,13 @@ use super::pool::{PooledConnection, Statement};
 use crate::words::SearchTerms;
 use crate::{AccountId, ArchiveFilter, Direction, Error, Position, RowFlags, Timestamp};
 
-/// SQL for the watermark encoded in the newest row of `o.owner`, or NULL. The enclosing query must name its `archive_owner` table
-/// `o`.
+/// SQL for the watermark encoded in the archive row `n`, or NULL. Only that of an owner's newest row counts.
 ///
 /// The lowest three bits of `flags` are the row's flags. The bits above them hold the distance from the row's position back to
 /// the watermark, or 0 if that is unknown or too large. A new row thus records the watermark without another write.
 macro_rules! newest_row_watermark {
     () => {
-        "(SELECT n.pos - nullif(n.flags >> 3, 0) FROM archive_newest(o.owner) n)"
+        "n.pos - nullif(n.flags >> 3, 0)"
     };
 }
 pub(super) use newest_row_watermark;
