@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
+use super::archive_scan::newest_row_watermark;
 use super::{Postgres, get};
 use crate::codec::decode_watermark;
 use crate::sessions::DEBT_CHECK_ROWS;
@@ -43,18 +44,21 @@ impl SavedSessions for Postgres {
     }
 
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<TakenSession>, Error> {
-        // The newest row encodes a watermark too (`newest_row_watermark`). Most accounts have no row above theirs, and need no
-        // second scan. The flag 2 marks a delivery debt.
-        let sql = "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1) RETURNING id, account, state, expires_at),
-                   known AS MATERIALIZED (SELECT t.*, o.acked_above, coalesce(n.pos, 0) AS newest,
-                   coalesce(greatest(o.acked_up_to, n.pos - nullif(n.flags >> 3, 0)), 0) AS acked_up_to
-                   FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account
-                   LEFT JOIN LATERAL archive_newest(t.account) n ON true)
-                   SELECT k.id, k.account, k.state, k.expires_at, k.acked_up_to, coalesce(k.acked_above, ''),
-                   CASE WHEN k.newest <= k.acked_up_to THEN true ELSE
-                   (SELECT count(*) < $2 AND count(*) FILTER (WHERE a.flags & 2 = 2) = 0
-                   FROM archive_scan(k.account, k.acked_up_to, k.newest + 1, false, $2) a) END
-                   FROM known k ORDER BY k.id";
+        // One backward scan of the rows above the stored watermark finds both the newest row's watermark and the debts (flag 2).
+        // `OFFSET 0` forces a lookup for each session. For a join, PostgreSQL may read all owners.
+        let sql = concat!(
+            "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1) RETURNING id, account, state, expires_at)
+             SELECT t.id, t.account, t.state, t.expires_at, greatest(o.acked_up_to, r.acked_up_to, 0),
+             coalesce(o.acked_above, ''), r.unacked < $2 AND r.debts = 0
+             FROM taken t LEFT JOIN LATERAL (SELECT * FROM archive_owner WHERE owner = t.account OFFSET 0) o ON true,
+             LATERAL (SELECT max(acked_up_to) AS acked_up_to, count(*) FILTER (WHERE pos > acked_up_to) AS unacked,
+             count(*) FILTER (WHERE pos > acked_up_to AND flags & 2 = 2) AS debts
+             FROM (SELECT n.pos, n.flags, coalesce(first_value(",
+            newest_row_watermark!(),
+            ") OVER (ORDER BY n.pos DESC), 0) AS acked_up_to
+             FROM archive_scan(t.account, coalesce(o.acked_up_to, 0), 9223372036854775807, true, $2) n) above) r
+             ORDER BY t.id"
+        );
         let rows = self
             .write(sqlx::query(sql).bind(ids).bind(DEBT_CHECK_ROWS))
             .await?;
