@@ -6,7 +6,7 @@
 //! follow it, so that a clock that was far ahead does not affect all later rows. That is reported as a `BackwardStep`, which the
 //! writer stores so that searches examine each row between its two times.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Instant;
 
 use crate::{AccountId, Position, Timestamp};
@@ -103,6 +103,11 @@ impl Heads {
     pub(crate) fn forget(&mut self, owner: AccountId) {
         self.recent.remove(&owner);
         self.older.remove(&owner);
+    }
+
+    pub(crate) fn keep_only(&mut self, owners: &HashSet<AccountId>) {
+        self.recent.retain(|owner, _| owners.contains(owner));
+        self.older.retain(|owner, _| owners.contains(owner));
     }
 
     /// Clears the cache, which no longer matches the database after a failed commit.

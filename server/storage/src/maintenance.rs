@@ -1,5 +1,6 @@
 //! The server's own secrets and settings, health and consistency checks, backups and copies.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -156,13 +157,17 @@ pub trait Maintenance {
     /// The current state of the connection pools, for metrics.
     fn pools(&self) -> Vec<PoolState>;
 
-    /// Takes the archive writer's lock, at startup and whenever a cluster member gains slots, and reloads cached archive state.
-    /// The members of a cluster share the database, and each writes the archives of its own slots. A single server needs the
-    /// database exclusively.
+    /// Takes the archive writer's lock, at startup and when a cluster member becomes the keeper, and reloads cached archive
+    /// state. The members of a cluster share the database, and each writes the archives of its own slots. A single server needs
+    /// the database exclusively.
     ///
     /// # Errors
     /// [`Error::InUse`] if another server does not release the database.
     async fn claim(&self) -> Result<(), Error>;
+
+    /// Like [`Maintenance::claim`], for a member that gains slots. It keeps the cached state of the `unchanged` archives, none of
+    /// which may belong to those slots.
+    async fn claim_keeping(&self, unchanged: &HashSet<AccountId>) -> Result<(), Error>;
 
     /// Takes the cluster's maintenance lock. Returns `None` if another member holds it.
     async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error>;

@@ -60,6 +60,7 @@ mod writer;
 mod writer_lock;
 mod writer_queries;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,7 +125,7 @@ impl Postgres {
         let writer = Writer::start(quick.clone(), deadline);
         // Report that another server uses the database before changing or locking its tables.
         if migrate::is_outdated(&mut pooled).await? {
-            writer.claim().await?;
+            writer.claim(HashSet::new()).await?;
         }
         migrate::run(&mut pooled).await?;
         drop(pooled);

@@ -9,7 +9,7 @@
 //! So they may include messages that were refused, deleted, or lost in a restore. But whatever stores a message past this
 //! member's writer, such as an import or another home, must be followed by [`OriginIds::forget`] or `forget_where`.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::Arc;
 use std::time::Duration;
@@ -207,6 +207,16 @@ impl OriginIds {
 
     pub fn forget(&self, owner: AccountId) {
         self.state.lock().owners.remove(&owner);
+    }
+
+    /// The prepared owners whose bare JIDs are selected.
+    pub fn owners_where(&self, is_selected: impl Fn(&str) -> bool) -> HashSet<AccountId> {
+        let state = self.state.lock();
+        let selected = state
+            .owners
+            .iter()
+            .filter(|(_, owner)| is_selected(&owner.bare));
+        selected.map(|(id, _)| *id).collect()
     }
 
     /// Forgets the owners whose bare JIDs are selected.

@@ -1,5 +1,6 @@
 //! The server's own values, checks, partitions and row counts on PostgreSQL.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -160,7 +161,11 @@ impl Maintenance for Postgres {
     }
 
     async fn claim(&self) -> Result<(), Error> {
-        self.writer.claim().await?;
+        self.claim_keeping(&HashSet::new()).await
+    }
+
+    async fn claim_keeping(&self, unchanged: &HashSet<AccountId>) -> Result<(), Error> {
+        self.writer.claim(unchanged.clone()).await?;
         if let Some(replica) = &self.replica {
             replica.monitor();
         }

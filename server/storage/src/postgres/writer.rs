@@ -15,6 +15,7 @@
 
 mod handle;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -76,6 +77,7 @@ enum Request {
         done: oneshot::Sender<()>,
     },
     Claim {
+        unchanged: HashSet<AccountId>,
         answer: oneshot::Sender<Result<(), Error>>,
     },
 }
@@ -144,7 +146,9 @@ impl Task {
                     self.preload(owners, deadline).await;
                     let _nobody_waits = done.send(());
                 }
-                Request::Claim { answer } => drop(answer.send(self.claim().await)),
+                Request::Claim { unchanged, answer } => {
+                    drop(answer.send(self.claim(&unchanged).await));
+                }
                 Request::Commit {
                     batch,
                     ticket,
@@ -425,9 +429,14 @@ impl Task {
     }
 
     /// Connects and takes the lock. If another server holds it, the error names that server.
-    async fn claim(&mut self) -> Result<(), Error> {
-        // Another member may have written meanwhile.
-        self.heads.clear();
+    async fn claim(&mut self, unchanged: &HashSet<AccountId>) -> Result<(), Error> {
+        // Another member may have written to any other archive, and a commit would not notice that its head is outdated. Heads
+        // from before the first claim lack the floor for positions.
+        if self.claimed {
+            self.heads.keep_only(unchanged);
+        } else {
+            self.heads.clear();
+        }
         if self.connection.is_none() {
             self.connect().await?;
         }

@@ -1,5 +1,6 @@
 //! The server's own values, checks and backups on SQLite.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -138,6 +139,10 @@ impl Maintenance for Sqlite {
             tracing::warn!(%error, "cannot compact the database file; its free pages will be reused");
         }
         Ok(())
+    }
+
+    async fn claim_keeping(&self, _unchanged: &HashSet<AccountId>) -> Result<(), Error> {
+        self.claim().await
     }
 
     async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error> {

@@ -1,5 +1,7 @@
 //! The PostgreSQL writer loads the heads of many archives ahead of their first commits.
 
+use std::collections::HashSet;
+
 use eider_storage::{AccountId, Position};
 
 use crate::conformance::archive::{BOB, archive_text};
@@ -41,8 +43,15 @@ async fn a_prepared_commit_needs_no_read() {
     assert_eq!(s.archive_watermark(alice).await.unwrap().acked_up_to, paid);
 
     // A member claims the database when it gets slots, whose earlier home may have added rows.
-    s.claim().await.expect("claims");
+    let unchanged = HashSet::from([owners[1]]);
+    s.claim_keeping(&unchanged).await.expect("claims");
+    archive_text(&s, owners[1], BOB, "later", 2).await;
+    assert_eq!(sql(reads), "2");
     archive_text(&s, alice, BOB, "later", 2).await;
     assert_eq!(sql(reads), "3");
+
+    s.claim().await.expect("claims");
+    archive_text(&s, owners[1], BOB, "last", 3).await;
+    assert_eq!(sql(reads), "4");
     s.close().await;
 }

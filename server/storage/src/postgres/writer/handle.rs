@@ -6,6 +6,7 @@
 //! The task's connection holds the *writer's lock*, an exclusive advisory lock in PostgreSQL. A new connection that obtains this
 //! lock knows that the old one can no longer commit.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
@@ -160,10 +161,11 @@ impl Writer {
         }
     }
 
-    /// Claims the database: takes the writer's lock, which the task then keeps even while idle.
-    pub(crate) async fn claim(&self) -> Result<(), Error> {
+    /// Claims the database: takes the writer's lock, which the task then keeps even while idle. Drops the cached heads,
+    /// except for the `unchanged` owners.
+    pub(crate) async fn claim(&self, unchanged: HashSet<AccountId>) -> Result<(), Error> {
         let (answer, answered) = oneshot::channel();
-        self.send(Request::Claim { answer })?;
+        self.send(Request::Claim { unchanged, answer })?;
         answered
             .await
             .map_err(|_| Error::Unavailable("database is closed".into()))?

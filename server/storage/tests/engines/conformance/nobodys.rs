@@ -167,6 +167,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("archive_peers_available", "the statements of archive_peers"),
     ("sweep", "internal"),
     ("claim", "internal"),
+    ("claim_keeping", "internal"),
     ("archive_forget_paid", "internal"),
     ("account_ids", "internal"),
     ("backup", "administrators only"),
