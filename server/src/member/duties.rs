@@ -161,8 +161,11 @@ impl Member {
     async fn take_slots(&self, slots: &Slots, live_runs: &BTreeSet<Run>) -> Option<()> {
         let _guard = self.takeover_lock.lock().await;
         let core = self.core()?;
+        let origin_ids = core.parts.writer.origin_ids();
+        let unchanged = origin_ids.owners_where(|bare| !self.is_in(slots, bare));
         // Without the claim, this member's commits are refused.
-        self.retry(|| self.storage.claim()).await?;
+        self.retry(|| self.storage.claim_keeping(&unchanged))
+            .await?;
         let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
         let (domains, names) = (
             self.take_domains(&core, &domains),
