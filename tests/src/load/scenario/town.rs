@@ -176,6 +176,7 @@ impl Town<'_> {
         let row = self.row("login and join").value(cost.seconds, "s");
         let row = row.note(format!("for {logins} people"));
         self.report.add(cost.per(logins.into(), row));
+        seed::analyze(&self.servers.database_url).await?;
         self.servers.await_quiet(members).await?;
 
         let growth_kib = self.servers.resident_kib().saturating_sub(empty_kib);

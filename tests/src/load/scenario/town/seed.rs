@@ -92,6 +92,14 @@ async fn finish(mut database: PgConnection) -> Result<()> {
     Ok(database.close().await?)
 }
 
+/// Does now what autovacuum would do within a minute of the logins. Plans from when the tables of sessions and occupants were
+/// empty would read these in full.
+pub async fn analyze(url: &str) -> Result<()> {
+    let mut database = PgConnection::connect(url).await?;
+    execute(&mut database, "ANALYZE").await?;
+    Ok(database.close().await?)
+}
+
 /// Copies the account `u0`, and adds the rosters and rooms.
 async fn insert_people(database: &mut PgConnection, population: Population) -> Result<()> {
     let last = population.people - 1;

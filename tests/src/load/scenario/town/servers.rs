@@ -33,6 +33,8 @@ enum Running {
 pub struct Servers {
     statistics: Statistics,
     running: Running,
+    /// The URL of the servers' database.
+    pub database_url: String,
 }
 
 /// The beginning of a measurement.
@@ -94,7 +96,7 @@ impl Servers {
         let mut settings: Vec<&str> = statements::SETTINGS.to_vec();
         settings.push(&connections);
 
-        let (running, url) = match kind {
+        let (running, url, database_url) = match kind {
             Kind::Prosody => bail!("Prosody has no clustering"),
             Kind::Ejabberd => {
                 let postgres = Postgres::start_with(&site.directory, &settings).await?;
@@ -103,7 +105,7 @@ impl Servers {
                 let site = Box::new(site.with_postgres(postgres));
                 let nodes = Nodes::start(&site, &plan, options.town_members).await?;
                 seed::ejabberd(&archive, population, now).await?;
-                (Running::Ejabberd { nodes, _site: site }, url)
+                (Running::Ejabberd { nodes, _site: site }, url, archive)
             }
             Kind::Eider | Kind::Other => {
                 let binary = match kind {
@@ -113,13 +115,15 @@ impl Servers {
                 let cluster = Members::prepare(site, &plan, binary, planned, &settings)?;
                 let url = cluster.database.url("postgres");
                 seed::eider(&cluster.dsn, population, now).await?;
+                let dsn = cluster.dsn.clone();
                 let members = Members::run_spread(site, cluster, options.town_members)?;
-                (Running::Eider(Box::new(members)), url)
+                (Running::Eider(Box::new(members)), url, dsn)
             }
         };
         Ok(Self {
             statistics: Statistics::connect(&url).await?,
             running,
+            database_url,
         })
     }
 
