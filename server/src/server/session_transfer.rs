@@ -26,6 +26,8 @@ use tokio::time::{Instant, timeout};
 
 /// The number of saved sessions that one query reads or writes.
 const PAGE_SIZE: usize = 256;
+/// The number of accounts, or of rosters, that one query reads for restored sessions.
+const PRELOAD_ACCOUNTS: usize = 64;
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A session that needs longer than this for its inbox has a backlog.
@@ -116,14 +118,18 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: Vec<TakenSession>) -> 
     unexpired
 }
 
-/// Reads the sessions' accounts in batches, before their first stanzas read them one by one. The move does not wait for it.
+/// Reads the sessions' accounts and rosters in batches, before their first stanzas read them one by one. The move does not wait for it.
 fn preload_accounts(parts: &SessionParts, sessions: &[(SavedSession, Restored)]) {
     let mut accounts = Vec::new();
-    for (_, restored) in sessions {
-        accounts.push(restored.handle.bare.clone());
+    for (saved, restored) in sessions {
+        accounts.push((restored.handle.bare.clone(), saved.account));
     }
-    let cache = parts.accounts.clone();
-    let reading = async move { cache.preload_local(accounts).await };
+    let presence = parts.presence.clone();
+    let reading = async move {
+        for batch in accounts.chunks(PRELOAD_ACCOUNTS) {
+            presence.preload(batch.to_vec()).await;
+        }
+    };
     tasks::spawn(parts.draining.clone().run_until_cancelled_owned(reading));
 }
 

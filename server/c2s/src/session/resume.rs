@@ -161,11 +161,6 @@ impl Session {
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut stream: ClientStream, id: &str) {
         self.recover_after_failover(id);
-        // As at a login, the archive is read together with others. A restored session's first message would read it alone.
-        if let Some(account) = self.account() {
-            let origin_ids = self.parts.writer.origin_ids();
-            origin_ids.prepare(account, self.handle.bare.as_str());
-        }
         self.handle.set_peer(Some(stream.peer.ip()));
         if let Some(earlier) = self.meter.take() {
             stream.meter().continue_from(&earlier);

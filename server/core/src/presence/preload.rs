@@ -1,4 +1,4 @@
-//! Reads many accounts and rosters together, for the scans after a failover. No roster is cached then.
+//! Reads many accounts and rosters together, for the sessions that arrive in a move or a failover.
 
 use eider_storage::AccountId;
 use eider_xmpp::jid::BareJid;
@@ -11,7 +11,7 @@ pub(super) const ACCOUNTS_AT_ONCE: usize = 64;
 
 impl Presence {
     /// Caches accounts and their rosters. Errors are left to the caller's own read of each account, which then follows.
-    pub(super) fn preload(&self, accounts: Vec<(BareJid, AccountId)>) -> BoxFuture<'_, ()> {
+    pub fn preload(&self, accounts: Vec<(BareJid, AccountId)>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let mut names = Vec::new();
             let mut with_roster = Vec::new();
