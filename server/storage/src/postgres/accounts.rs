@@ -236,8 +236,10 @@ impl Accounts for Postgres {
 
     async fn account_set_last_logins(&self, ids: &[AccountId], at: Timestamp) -> Result<(), Error> {
         // Waiting for one row while others are locked could deadlock, so a locked row gets a statement of its own.
+        // The subquery hides the array's length from the planner, which would otherwise plan each call again.
         let sql = "UPDATE account SET last_login = $1 WHERE id = ANY (ARRAY
-                   (SELECT id FROM account WHERE id = ANY ($2) FOR NO KEY UPDATE SKIP LOCKED)) RETURNING id";
+                   (SELECT id FROM account WHERE id = ANY ((SELECT $2::bigint[])::bigint[]) FOR NO KEY UPDATE SKIP LOCKED))
+                   RETURNING id";
         let mut left: Vec<i64> = ids.iter().map(|id| id.0).collect();
         let statement = sqlx::query(sql).bind(at.0).bind(left.clone());
         for row in &self.write(statement).await? {
