@@ -83,6 +83,7 @@ impl Setup {
             logins: LoginQueue::new(
                 home_state::ask(core.parts.sessions.clone(), self.metrics.clone()),
                 self.metrics.sessions_catching_up.clone(),
+                tokio::runtime::Handle::current().metrics().num_workers(),
             ),
             storage,
             accounts,

@@ -10,11 +10,13 @@ use eider_net::access::overload::{AskHome, HomeState, is_resumption_likely};
 
 pub fn local(sessions: &Sessions, metrics: &Metrics, account: &str) -> HomeState {
     let own = sessions.of(account);
+    // A failover also disconnects the clients of young sessions, which have not given up.
+    let is_failover = sessions.peers.inherited().is_some();
     HomeState {
         has_session: !own.is_empty(),
-        expects_resumption: own
-            .iter()
-            .any(|session| is_resumption_likely(session.since, session.has_stream())),
+        expects_resumption: own.iter().any(|session| {
+            !session.has_stream() && (is_failover || is_resumption_likely(session.since))
+        }),
         catching_up: metrics.sessions_catching_up.get(),
     }
 }

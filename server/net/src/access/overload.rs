@@ -5,6 +5,7 @@
 //! is empty again, only as many begin as keep the pools busy.
 
 mod cpu;
+mod handshakes;
 mod line;
 mod pace;
 
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::cpu::Cpu;
+use self::handshakes::Handshakes;
 use self::line::{Line, SHORT_LINE_MAX};
 use self::pace::Pace;
 
@@ -65,10 +67,10 @@ pub struct HomeState {
     pub catching_up: i64,
 }
 
-/// Whether the next login to a session's account probably resumes it. The client of a young session may have given up halfway
-/// through its login, and would then start over.
-pub fn is_resumption_likely(bound_at: SystemTime, is_connected: bool) -> bool {
-    !is_connected && clock::now() > bound_at + CATCH_UP_TIME
+/// Whether the next login to a disconnected session's account probably resumes it. The client of a young session may have given up
+/// halfway through its login, and would then start over.
+pub fn is_resumption_likely(bound_at: SystemTime) -> bool {
+    clock::now() > bound_at + CATCH_UP_TIME
 }
 
 /// Takes an account. It must not use the database.
@@ -139,12 +141,14 @@ pub struct LoginQueue {
     resumption_pace: parking_lot::Mutex<Pace>,
     /// Limited by `limits.connections_before_login`.
     before_tls: Line,
+    handshakes: parking_lot::Mutex<Handshakes>,
     cpu: Cpu,
     catching_up: Level,
 }
 
 impl LoginQueue {
-    pub fn new(ask_home: AskHome, catching_up: Level) -> Self {
+    /// `threads` is the number of the runtime's worker threads.
+    pub fn new(ask_home: AskHome, catching_up: Level, threads: usize) -> Self {
         Self {
             catching_up,
             ask_home,
@@ -155,21 +159,23 @@ impl LoginQueue {
             resuming: Line::new(RESUMPTIONS_WAITING_MAX),
             resumption_pace: parking_lot::Mutex::new(Pace::new(Instant::now())),
             before_tls: Line::new(usize::MAX),
+            handshakes: parking_lot::Mutex::new(Handshakes::new(threads, Instant::now())),
             cpu: Cpu::default(),
         }
     }
 
     /// Waits until a new connection may begin TLS. Returns false if it must be refused.
     pub async fn wait_for_handshake(&self) -> bool {
-        if !self.holds_handshakes() {
+        if !self.holds_handshakes() && self.has_time_for_handshake() {
+            self.count_handshake();
             return true;
         }
 
         let mut waiting = pin!(self.before_tls.pass(|| self.try_handshake()));
         match timeout(WAIT_MAX, &mut waiting).await {
             Ok(has_passed) => has_passed,
-            // Then this client probably resumes too.
-            Err(_) if self.are_most_resuming() => {
+            // Then this client probably resumes too, or its login will not have to wait again.
+            Err(_) if self.are_most_resuming() || !self.holds_handshakes() => {
                 let rest = RESUMPTION_WAIT_MAX - WAIT_MAX;
                 timeout(rest, waiting).await.unwrap_or(false)
             }
@@ -181,9 +187,22 @@ impl LoginQueue {
         let now = Instant::now();
         let is_held = self.holds_handshakes();
         let resumption_rate = self.resumption_pace.lock().recent_rate(now);
-        self.pace
-            .lock()
-            .try_handshake(is_held, resumption_rate, now)
+        let may_begin = self.has_time_for_handshake()
+            && (self.pace.lock()).try_handshake(is_held, resumption_rate, now);
+        if may_begin {
+            self.count_handshake();
+        }
+        may_begin
+    }
+
+    fn has_time_for_handshake(&self) -> bool {
+        let now = Instant::now();
+        self.handshakes.lock().is_due(self.cpu.lag(), now) || !self.cpu.is_short(now)
+    }
+
+    fn count_handshake(&self) {
+        self.handshakes.lock().count();
+        self.cpu.probe();
     }
 
     /// Whether more of the recently admitted logins were resumptions than not.
@@ -322,6 +341,7 @@ mod tests {
                 .boxed()
             }),
             Level::default(),
+            2,
         )
     }
 
@@ -453,7 +473,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn handshakes_wait_only_behind_a_long_line_while_cpu_time_is_short() {
+    async fn handshakes_wait_only_while_cpu_time_is_short_and_longest_behind_a_long_line() {
         let queue = queue();
         let handshakes = || {
             (0..100)
@@ -465,11 +485,12 @@ mod tests {
         assert!(line.iter_mut().all(|login| login.now_or_never().is_none()));
         assert_eq!(handshakes(), 100);
 
+        tokio::time::advance(Duration::from_secs(2)).await;
         queue.cpu.record_lag(Duration::from_secs(1), Instant::now());
         assert_eq!(handshakes(), 1);
 
         drop(line);
-        assert_eq!(handshakes(), 100);
+        assert_eq!(handshakes(), handshakes::BURST as usize - 1);
     }
 
     #[tokio::test(start_paused = true)]

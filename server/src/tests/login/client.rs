@@ -104,6 +104,7 @@ impl Server {
             logins: LoginQueue::new(
                 Box::new(|_| Box::pin(async { Default::default() })),
                 Default::default(),
+                1,
             ),
             storage,
             revocations: Arc::default(),

@@ -42,6 +42,11 @@ impl Cpu {
         }
     }
 
+    /// How late timers are on average.
+    pub fn lag(&self) -> Duration {
+        self.0.lock().average
+    }
+
     pub fn is_short(&self, now: Instant) -> bool {
         let exceeded_at = self.0.lock().exceeded_at;
         exceeded_at.is_some_and(|at| now < at + SHORTAGE_TIME)
