@@ -98,7 +98,7 @@ impl Member {
     /// it the messages of clients that stay connected.
     async fn send_clients_away(&self, rebalancer: &Rebalancer, grace: Duration) {
         let deadline = Instant::now() + grace * 9 / 10;
-        rebalancer.leave(grace / 2).await;
+        rebalancer.leave(grace * 3 / 4).await;
         self.relays.close_all(deadline).await;
     }
 
