@@ -22,12 +22,14 @@ use eider_storage::{AccountId, Error, Position, SavedSession, TakenSession};
 use futures_util::future::join_all;
 use smallvec::smallvec;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The number of saved sessions that one query reads or writes.
 const PAGE_SIZE: usize = 256;
 /// The number of accounts, or of rosters, that one query reads for restored sessions.
 const PRELOAD_ACCOUNTS: usize = 64;
+/// Most clients are back this long after a failover.
+const RETURN_TIME: Duration = Duration::from_secs(30);
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A session that needs longer than this for its inbox has a backlog.
@@ -107,6 +109,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: Vec<TakenSession>) -> 
     });
     if parts.sessions.peers.is_member() {
         preload_accounts(parts, &sessions);
+        prepare_resend_checks(parts, &sessions);
     }
     for (saved, restored) in sessions {
         if !may_be_owed.contains(&saved.account) {
@@ -131,6 +134,31 @@ fn preload_accounts(parts: &SessionParts, sessions: &[(SavedSession, Restored)])
         }
     };
     tasks::spawn(parts.draining.clone().run_until_cancelled_owned(reading));
+}
+
+/// After a failover, messages are compared with the stored ones until their account's origin-ids are known. Reading those in batches
+/// costs less, but must not compete with the returning clients.
+fn prepare_resend_checks(parts: &SessionParts, sessions: &[(SavedSession, Restored)]) {
+    let mut orphans = Vec::new();
+    for (saved, restored) in sessions {
+        if restored.mirrored.is_some() {
+            orphans.push((saved.account, restored.handle.clone()));
+        }
+    }
+    if orphans.is_empty() {
+        return;
+    }
+
+    let origin_ids = parts.writer.origin_ids().clone();
+    let preparing = async move {
+        sleep(RETURN_TIME).await;
+        for (account, handle) in orphans {
+            if !handle.ended().is_cancelled() {
+                origin_ids.prepare(account, handle.bare.as_str());
+            }
+        }
+    };
+    tasks::spawn(parts.draining.clone().run_until_cancelled_owned(preparing));
 }
 
 /// Spares a restored session the catch-up, because its account was owed nothing when the session was taken. That still holds only
