@@ -20,7 +20,7 @@ x-member: &member
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 30s # a graceful shutdown can take 20 seconds
+  stop_grace_period: 40s # a member's graceful shutdown can take 30 seconds
 
 services:
   eider1:

@@ -240,7 +240,8 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let stopped = until_stopped(&*storage, lifecycle).await;
     // Drop the command handler, so that only commands in progress keep the core alive.
     setup.commands.send_replace(Answers::Nothing);
-    lifecycle::with_extended_timeout(drain(&reloader.current(), lifecycle, core, &*storage)).await;
+    let grace = grace_time(&reloader.current());
+    lifecycle::with_extended_timeout(drain(grace, lifecycle, core, &*storage)).await;
     stopped
 }
 
@@ -450,14 +451,17 @@ const UPLOAD_STORE_WAIT: Duration = Duration::from_secs(3);
 /// The minimum time that streams get to write their last bytes after the sessions have ended.
 const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+pub(crate) fn grace_time(config: &Config) -> Duration {
+    Duration::from_secs(config.shutdown.grace_seconds.into())
+}
+
 /// Shuts down gracefully: ends the sessions, and then waits for their pending writes.
 pub(crate) async fn drain(
-    config: &Config,
+    grace: Duration,
     lifecycle: &Lifecycle,
     core: Core,
     storage: &dyn Storage,
 ) {
-    let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
     let began = Instant::now();
     tokio::select! {
         () = core.drain(grace) => {}

@@ -44,7 +44,7 @@ impl Relays {
         (self.ended.run_until_cancelled(self.close_one.notified())).await;
     }
 
-    /// Closes all connections, evenly over the time until the deadline.
+    /// Closes the connections evenly over the time until the deadline.
     pub async fn close_all(&self, deadline: Instant) {
         while !self.open.is_empty() && Instant::now() < deadline {
             let rounds_left = (deadline - Instant::now()).div_duration_f64(ROUND).ceil();
@@ -54,7 +54,6 @@ impl Relays {
             }
             sleep(ROUND).await;
         }
-        self.ended.cancel();
     }
 
     /// Delays the disconnection of a client whose home has failed.
@@ -92,7 +91,7 @@ mod tests {
         sleep(Duration::from_millis(1)).await;
 
         relays.close_all(began + Duration::from_secs(10)).await;
-        assert!(relays.ended.is_cancelled());
+        relays.ended.cancel();
         let closed = join_all(running).await;
         closed.into_iter().map(Result::unwrap).collect()
     }

@@ -7,7 +7,7 @@ use eider_admin::commands::Answers;
 use eider_base::tasks;
 use eider_cluster::{KeeperElection, Rebalancer};
 use raft_store::Store;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{Member, record};
@@ -15,6 +15,8 @@ use crate::server;
 
 /// How long answers from other members may take when all members are stopping.
 const PEER_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a member that closes its connections checks that another one stays.
+const STAYING_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a stopping leader waits for another member to take over the Raft leadership.
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for handing the cluster's only Raft vote to another member, which takes about ten round trips.
@@ -31,8 +33,9 @@ impl Member {
         rebalancer: &Rebalancer,
         store: Store,
     ) {
-        let (setup, config) = (&self.setup, self.setup.reloader.current());
-        let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
+        let setup = &self.setup;
+        let grace = server::grace_time(&setup.reloader.current());
+        let began = Instant::now();
         // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
         let no_majority = CancellationToken::new();
         let (watched, cancel) = (store.clone(), no_majority.clone());
@@ -65,8 +68,9 @@ impl Member {
         let core = self.core.lock().take();
         drop(takeover_lock);
         if let Some(core) = core {
+            let time_left = grace.saturating_sub(began.elapsed()).max(grace / 2);
             let mut drain = pin!(server::drain(
-                &config,
+                time_left,
                 &setup.lifecycle,
                 core,
                 &*self.storage
@@ -99,7 +103,17 @@ impl Member {
     async fn send_clients_away(&self, rebalancer: &Rebalancer, grace: Duration) {
         let deadline = Instant::now() + grace * 9 / 10;
         rebalancer.leave(grace * 3 / 4).await;
-        self.relays.close_all(deadline).await;
+        // If all members stop, the clients have nowhere to go.
+        let until_alone = async {
+            while !rebalancer.staying().is_empty() {
+                sleep(STAYING_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = self.relays.close_all(deadline) => {}
+            () = until_alone => {}
+        }
+        self.relays.ended.cancel();
     }
 
     /// Has the leader move this member's vote to one that stays, so that several members can stop at once.
@@ -135,7 +149,7 @@ impl Member {
     /// Waits until no member is left to take over, and then makes sessions stop waiting for answers from other members.
     async fn abandon_peers(&self, rebalancer: &Rebalancer, no_majority: &CancellationToken) {
         loop {
-            tokio::time::sleep(PEER_ANSWER_TIMEOUT).await;
+            sleep(PEER_ANSWER_TIMEOUT).await;
             if no_majority.is_cancelled() || rebalancer.staying().is_empty() {
                 return self.peers.abandon();
             }

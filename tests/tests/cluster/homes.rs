@@ -31,7 +31,7 @@ pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
     let [(user, cut_off), (_, unaffected)] = &mut sessions[..] else {
         anyhow::bail!("there are two");
     };
-    ensure!(matches!(cut_off.read(TIMEOUT).await?, Received::Node(last) if last.is("a", SM)));
+    until_cut(cut_off).await?;
     resume_session(&cluster.members[next], user, cut_off).await?;
     unaffected.barrier().await
 }
