@@ -451,7 +451,9 @@ mod tests {
             }
 
             let mut handshake = queue.wait_for_handshake().boxed();
-            let early = timeout(WAIT_MAX + Duration::from_secs(1), &mut handshake).await;
+            assert!(timeout(WAIT_MAX / 2, &mut handshake).await.is_err());
+            queue.cpu.record_lag(Duration::from_secs(1), Instant::now());
+            let early = timeout(WAIT_MAX / 2 + Duration::from_secs(1), &mut handshake).await;
             assert_eq!(early.ok(), (!is_resuming).then_some(false));
             drop(ahead);
             assert!(!is_resuming || handshake.await);
