@@ -284,8 +284,12 @@ impl<'a> Negotiation<'a> {
         self.accepted_at + allowed * 5 / 6 + extension
     }
 
+    /// A connection that sends nothing costs no handshake, so it must not use up the turn of one that does.
     async fn wait_for_handshake(&mut self) -> Result<(), NegotiationEnd> {
-        if self.tls_mode.is_none() || self.parts.logins.wait_for_handshake().await {
+        if self.tls_mode.is_none()
+            || !self.connection.has_spoken().await
+            || self.parts.logins.wait_for_handshake().await
+        {
             return Ok(());
         }
 
