@@ -5,7 +5,6 @@
 
 pub mod app;
 pub mod baseline;
-pub mod browser;
 pub mod certs;
 pub mod client;
 pub mod connection;

@@ -68,7 +68,6 @@ async fn count(months: u32, messages: u32) -> Result<Vec<Work>> {
         active_groups: 2,
         months,
         messages,
-        app_chats: 0,
     };
     let service = Service::eider(Setup::Postgres, history, OPTIONS, &SETTINGS, None).await?;
     let (_, url) = service.database.as_ref().context("no database")?;

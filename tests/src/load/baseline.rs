@@ -1,7 +1,6 @@
 //! Baselines, measured in the same run: the cost of the machine, TLS and the databases without an
 //! XMPP server.
 
-pub mod commit;
 pub mod echo;
 pub mod insert;
 

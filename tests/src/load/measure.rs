@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::baseline::echo::Echo;
@@ -23,7 +22,6 @@ pub type Workers = JoinSet<Result<Infallible>>;
 pub struct Meter {
     operations: AtomicU64,
     measuring: AtomicBool,
-    paused: watch::Sender<bool>,
     latencies: Mutex<Vec<Arc<Mutex<Latencies>>>>,
 }
 
@@ -43,11 +41,6 @@ impl Meter {
             meter: self.clone(),
             latencies,
         }
-    }
-
-    /// Pauses or resumes the workers that call [`Recorder::wait_while_paused`].
-    pub fn set_paused(&self, paused: bool) {
-        self.paused.send_replace(paused);
     }
 
     /// Blocks for `time`, and returns the number of operations and their latencies.
@@ -80,11 +73,6 @@ impl Recorder {
         self.latency(nanoseconds);
     }
 
-    /// Waits while something else is measured.
-    pub async fn wait_while_paused(&self) {
-        let _ = self.meter.paused.subscribe().wait_for(|on| !on).await;
-    }
-
     /// Records operations without a latency.
     pub fn count(&self, operations: u64) {
         self.meter
@@ -102,8 +90,6 @@ impl Recorder {
 /// What is measured.
 pub enum Subject<'a> {
     Server(&'a mut Server),
-    /// Two servers that share a database server.
-    Two([&'a mut Server; 2]),
     /// All members of a cluster together.
     Members(&'a Members),
     /// All nodes of an ejabberd cluster together.
@@ -116,11 +102,6 @@ impl Subject<'_> {
     fn cpu(&self) -> CpuTime {
         match self {
             Self::Server(server) => server.cpu(),
-            Self::Two([one, other]) => {
-                let mut cpu = one.cpu();
-                cpu.server += other.cpu().server;
-                cpu
-            }
             Self::Members(members) => members.cpu(),
             Self::Nodes(nodes) => nodes.cpu(),
             Self::Echo(echo) => CpuTime {
@@ -133,7 +114,6 @@ impl Subject<'_> {
     fn check(&mut self) -> Result<()> {
         match self {
             Self::Server(server) => server.check(),
-            Self::Two(both) => both.iter_mut().try_for_each(|server| server.check()),
             Self::Nodes(nodes) => nodes.servers.iter_mut().try_for_each(Server::check),
             Self::Members(_) | Self::Echo(_) => Ok(()),
         }
@@ -142,7 +122,6 @@ impl Subject<'_> {
     async fn histogram(&self, name: &str) -> Option<(f64, f64)> {
         match self {
             Self::Server(server) => server.histogram(name).await,
-            Self::Two([one, _]) => one.histogram(name).await,
             Self::Members(members) => members.histogram(name).await,
             Self::Nodes(_) | Self::Echo(_) => None,
         }

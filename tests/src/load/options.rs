@@ -62,22 +62,12 @@ pub enum Part {
 /// What is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scenario {
-    /// Time until ready, resident memory without clients, size of the binary.
-    Ready,
     /// Logins: rate and CPU of each.
     Login,
     /// Reconnects by FAST with inline resumption, beside SCRAM logins.
     Reconnect,
     /// Chat without archive: closed loop and fixed rate.
     Chat,
-    /// Archived chat: closed loop and fixed rate, and the same rows inserted bare.
-    Archive,
-    /// Presence to rosters of 20.
-    Presence,
-    /// Presence to a roster of thousands.
-    PresenceLarge,
-    /// Creating a shared group, and the morning on which all its members log in.
-    Groups,
     /// Memory of idle connections.
     Idle,
     /// Memory of disconnected sessions whose devices have enabled push.
@@ -86,8 +76,6 @@ pub enum Scenario {
     Room,
     /// Notices of a publish-subscribe service, its memory with many subscribers and, as root, what three members carry.
     Pubsub,
-    /// Chat between two servers; many other servers that come back at once, and the memory of their streams.
-    Federation,
     /// Archived chat and a room on three members behind a load balancer, beside a bare TLS relay and bare inserts.
     Cluster,
     /// Conversations as phones have them: CPU per written message and capacity, just after a start and later.
@@ -96,22 +84,10 @@ pub enum Scenario {
     Town,
     /// The actions of an ordinary day, on a new database and on one with five years of uneven history.
     Day,
-    /// An app's conversation list in one request, beside the 701 requests that it replaces.
-    FirstScreen,
-    /// A group message to 49 sleeping phones, with and without the badge.
-    Badge,
     /// Ten times as many clients return as can log in, while PostgreSQL is slow.
     Crowd,
     /// The heap and the tasks while logins, rooms and accounts come and go.
     Churn,
-    /// 100 MB through the SOCKS5 proxy, beside haproxy in TCP mode.
-    FileProxy,
-    /// Chat and idle connections at another member of a cluster than their home.
-    Hop,
-    /// Chat, rooms and presence between homes, and what more members carry. As root.
-    Homes,
-    /// A large room, a large roster, many offline messages, mirrors and session records on three members.
-    Crowds,
     /// Chat and rooms within many small hosts on three members, with and without `keep_together`.
     Tenants,
     /// A member is frozen: an ordinary one, the Raft leader and the keeper.
@@ -122,10 +98,6 @@ pub enum Scenario {
     LargeRoom,
     /// A million rooms on three members, one of which is killed; beside a tenth of that size.
     ManyRooms,
-    /// Chat with ten open consoles and a scrape each second, and the accounts page with few and with many accounts.
-    Console,
-    /// The time of a restore against that of the backup.
-    Restore,
     /// Database bytes per plain and OMEMO message on three members, messages per PostgreSQL core, and archive queries.
     Space,
     /// The time and memory of an import, and chat beside it.
@@ -154,7 +126,7 @@ pub struct RunOptions {
     /// Leave Eider out.
     #[arg(long)]
     pub without_eider: bool,
-    /// Eider's engines for archived chat.
+    /// Eider's engines in `room`, `pubsub` and `import`.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Engine::Sqlite, Engine::Postgres])]
     pub engine: Vec<Engine>,
     /// Eider's binary; by default the one beside this program.
@@ -181,9 +153,6 @@ pub struct RunOptions {
     /// Messages per second in the rows of fixed rate, in all.
     #[arg(long, value_delimiter = ',', default_values_t = [1000])]
     pub rate: Vec<u32>,
-    /// Additional rates for Eider's archived chat, in messages per second.
-    #[arg(long, value_delimiter = ',', default_values_t = [20_000])]
-    pub archive_rate: Vec<u32>,
     /// Clients that log in at once.
     #[arg(long, default_value_t = 32)]
     pub at_once: u32,
@@ -208,27 +177,12 @@ pub struct RunOptions {
     /// In `tenants` and `cluster`, clients connect to their home, as with `cluster.redirect`, instead of each member in turn.
     #[arg(long)]
     pub at_home: bool,
-    /// Contacts of the large roster.
-    #[arg(long, default_value_t = 5_000)]
-    pub contacts: u32,
-    /// Members of the shared group.
-    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(20..=2_000))]
-    pub group_members: u32,
     /// Occupants of the large room.
     #[arg(long, default_value_t = 5_000)]
     pub occupants: u32,
     /// Subscribers of a pubsub node. Above 10,000, `pubsub` only compares the time and memory of this size with a tenth of it.
     #[arg(long, default_value_t = 10_000)]
     pub subscribers: u32,
-    /// Other servers that come back at once.
-    #[arg(long, default_value_t = 1_000)]
-    pub domains: u32,
-    /// Numbers of accounts with which the accounts page is measured.
-    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 1_000_000])]
-    pub accounts: Vec<u32>,
-    /// Messages in the database that is backed up and restored.
-    #[arg(long, default_value_t = 1_000_000)]
-    pub backup_messages: u32,
     /// Messages of each kind whose database space is measured.
     #[arg(long, default_value_t = 30_000)]
     pub space_messages: u32,

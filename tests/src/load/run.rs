@@ -67,15 +67,7 @@ async fn run_and_report(options: &RunOptions) -> Result<()> {
     )?;
     let directory = Directory::make()?;
     let chosen = options.chosen();
-    let per_engine = [
-        Scenario::Archive,
-        Scenario::Room,
-        Scenario::Federation,
-        Scenario::Console,
-        Scenario::Restore,
-        Scenario::Import,
-        Scenario::Pubsub,
-    ];
+    let per_engine = [Scenario::Room, Scenario::Import, Scenario::Pubsub];
     let needs_postgres = options.engine.contains(&Engine::Postgres)
         && per_engine.iter().any(|scenario| chosen.contains(scenario))
         || chosen.contains(&Scenario::Cluster)

@@ -1,29 +1,19 @@
 //! The scenarios, one per file. Each starts and stops its own servers.
 
-pub mod archive;
 pub mod archive_move;
 pub mod chat;
 pub mod churn;
 pub mod cluster;
-pub mod console;
 pub mod crowd;
 pub mod day;
 pub mod fanout;
-pub mod federation;
-pub mod file_proxy;
 pub mod frozen;
-pub mod groups;
 pub mod hibernate;
-pub mod homes;
-pub mod hop;
 pub mod idle;
 pub mod import;
 pub mod login;
-pub mod presence;
 pub mod pubsub;
-pub mod ready;
 pub mod reconnect;
-pub mod restore;
 pub mod room;
 pub mod sizes;
 pub mod space;
@@ -49,17 +39,11 @@ pub struct Run<'a> {
 /// continues.
 pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
     match scenario {
-        Scenario::Ready => ready::measure(run).await,
         Scenario::Login => login::measure(run).await,
         Scenario::Chat => chat::measure(run).await,
-        Scenario::Archive => archive::measure(run).await,
-        Scenario::Presence => presence::measure(run, presence::Size::Small).await,
-        Scenario::PresenceLarge => presence::measure(run, presence::Size::Large).await,
-        Scenario::Groups => groups::measure(run).await,
         Scenario::Idle => idle::measure(run).await,
         Scenario::Room => room::measure(run).await,
         Scenario::Pubsub => pubsub::measure(run).await,
-        Scenario::Federation => federation::measure(run).await,
         Scenario::Cluster => cluster::measure(run).await,
         Scenario::Talk => talk::measure(run).await,
         Scenario::Town => Box::pin(town::measure(run)).await,
@@ -68,22 +52,14 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),
         Scenario::Reconnect => reconnect::measure(run).await,
         Scenario::Hibernate => hibernate::measure(run).await,
-        Scenario::FileProxy => file_proxy::measure(run).await,
-        Scenario::Hop => hop::measure(run).await,
-        Scenario::Homes => homes::measure(run).await,
-        Scenario::Crowds => homes::crowds::measure(run).await,
         Scenario::Tenants => tenants::measure(run).await,
         Scenario::Day => day::measure(run).await,
-        Scenario::FirstScreen => day::first_screen::measure(run).await,
-        Scenario::Badge => day::badge::measure(run).await,
         Scenario::Frozen => frozen::measure(run).await,
         Scenario::ManySessions => sizes::measure(run, sizes::Subject::Sessions).await,
         Scenario::LargeRoom => sizes::measure(run, sizes::Subject::Occupants).await,
         Scenario::ManyRooms => sizes::measure(run, sizes::Subject::Rooms).await,
-        Scenario::Console => console::measure(run).await,
         Scenario::Import => import::measure(run).await,
         Scenario::ArchiveMove => archive_move::measure(run).await,
-        Scenario::Restore => restore::measure(run).await,
         Scenario::Space => space::measure(run).await,
     }
 }

@@ -125,15 +125,13 @@ pub enum Rosters {
     Town(u32),
     /// Account 0 with all others.
     Star,
-    /// All accounts in one shared group. On Eider, the scenario creates it.
-    Shared,
 }
 
 impl Rosters {
     /// The contacts of an account, of `accounts` in all.
     pub fn contacts(self, account: u32, accounts: u32) -> Vec<u32> {
         match self {
-            Self::Empty | Self::Shared => Vec::new(),
+            Self::Empty => Vec::new(),
             Self::Groups(n) => {
                 let first = account / (n + 1) * (n + 1);
                 (first..(first + n + 1).min(accounts))
@@ -166,7 +164,7 @@ pub struct Plan {
     pub archive: Archive,
     /// Where Eider keeps everything, and rivals their archive.
     pub engine: Engine,
-    /// The XMPP domain. If that is an IP address, the server federates there on the standard port.
+    /// The XMPP domain.
     pub host: &'static str,
 }
 
@@ -179,19 +177,6 @@ impl Plan {
             archive: Archive::Off,
             engine: Engine::Sqlite,
             host: HOST,
-        }
-    }
-
-    /// Whether federation is enabled.
-    fn federates(&self) -> bool {
-        self.host != HOST
-    }
-
-    /// The name of a server's database.
-    fn database(&self, kind: Kind) -> String {
-        match self.federates() {
-            true => format!("{}_{}", kind.name(), self.host.replace('.', "_")),
-            false => kind.name().to_owned(),
         }
     }
 }
@@ -264,8 +249,6 @@ struct Prepared {
 pub struct Server {
     pub kind: Kind,
     pub ports: Ports,
-    /// From starting the process until it answered a stream header.
-    pub startup_time: Duration,
     guard: Option<Guard>,
     prepared: Prepared,
     directory: PathBuf,
@@ -314,7 +297,6 @@ impl Server {
         let mut server = Self {
             kind,
             ports,
-            startup_time: Duration::ZERO,
             guard: None,
             prepared,
             directory,
@@ -414,7 +396,6 @@ impl Server {
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        self.startup_time = begun.elapsed();
         while self
             .prepared
             .ready_marker

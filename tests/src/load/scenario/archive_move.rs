@@ -82,7 +82,7 @@ async fn one_size(run: &mut Run<'_>, kind: Kind, rows: u32) -> Result<f64> {
     let clients = server.clients();
     let connections = clients.login_all(0..2 * options.pairs, 8, Features::ALL, LOGIN_TIMEOUT);
     let pace = Pace::Rate(*options.rate.first().context("no rate")?);
-    let mut chat = Chat::begin(&clients, 0, connections.await?, pace)?;
+    let mut chat = Chat::begin(&clients, connections.await?, pace)?;
     sleep(options.warm_up_time()).await;
     let (baseline, mut before) = (WriteTotals::read(main).await?, Vec::new());
     for _ in 0..BASELINE_WINDOWS {

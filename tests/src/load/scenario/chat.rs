@@ -93,14 +93,14 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 }
 
 /// One row of chat.
-pub async fn chat_row(run: &Run<'_>, kind: Kind, plan: &Plan, pace: Pace, row: Row) -> Result<Row> {
+async fn chat_row(run: &Run<'_>, kind: Kind, plan: &Plan, pace: Pace, row: Row) -> Result<Row> {
     let mut server = Server::start(kind, run.site, plan).await?;
     let clients = server.clients();
     let connections = clients
         .login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT)
         .await?;
     let mut subject = Subject::Server(&mut server);
-    let chat = Chat::begin(&clients, 0, connections, pace)?;
+    let chat = Chat::begin(&clients, connections, pace)?;
     chat.row(&mut subject, run.options.timing(), row).await
 }
 
@@ -113,14 +113,9 @@ pub struct Chat {
 }
 
 impl Chat {
-    /// Starts chats between consecutive pairs of accounts, from `first` on, over these connections.
-    pub fn begin(
-        clients: &Clients,
-        first: u32,
-        connections: Vec<Connection>,
-        pace: Pace,
-    ) -> Result<Self> {
-        let jids = (first..).map(|account| clients.jid(account));
+    /// Starts chats between consecutive pairs of accounts over these connections.
+    pub fn begin(clients: &Clients, connections: Vec<Connection>, pace: Pace) -> Result<Self> {
+        let jids = (0..).map(|account| clients.jid(account));
         Self::between(jids.zip(connections).collect(), pace)
     }
 

@@ -7,8 +7,6 @@
 //! backup would. A `Group` is the clients of one set of contacts, who also share a room.
 
 mod actions;
-pub mod badge;
-pub mod first_screen;
 pub(super) mod history;
 mod service;
 
@@ -37,7 +35,7 @@ const SETTLE_TIME: Duration = Duration::from_millis(300);
 
 #[derive(Debug, Clone, Args)]
 pub struct DayOptions {
-    /// The deployments for `day`, `first-screen` and `badge`. ejabberd runs beside `cluster`.
+    /// The deployments for `day`. ejabberd runs beside `cluster`.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Setup::Sqlite, Setup::Postgres, Setup::Cluster])]
     pub day_setups: Vec<Setup>,
     /// Messages in the history. The largest service has ten times as many.
@@ -197,7 +195,6 @@ async fn start_services(run: &Run<'_>, setup: Setup) -> Result<Vec<Measured>> {
         seed: options.day_seed,
         active_groups: (options.day_messages / 5_000).max(GROUPS),
         months,
-        app_chats: 0,
         messages: factor * options.day_messages,
     };
     let mut all = Vec::new();

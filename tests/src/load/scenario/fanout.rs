@@ -85,7 +85,6 @@ async fn send_rounds(
 ) -> Result<Infallible> {
     let mut round = 0;
     loop {
-        recorder.wait_while_paused().await;
         round += 1;
         sender.push_stanza(&stanza_for(round));
         let begun = Instant::now();

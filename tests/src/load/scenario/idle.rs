@@ -77,7 +77,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 }
 
 /// Starts a server with `count` idle clients. Also returns its memory in KiB before they logged in.
-pub async fn fill(
+async fn fill(
     run: &Run<'_>,
     kind: Kind,
     transport_kind: TransportKind,

@@ -123,7 +123,7 @@ async fn into_running_server(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     write_source(server.directory(), run.options.import_messages)?;
     let clients = server.clients();
     let connections = clients.login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT);
-    let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
+    let mut chat = Chat::begin(&clients, connections.await?, Pace::Rate(CHAT_RATE))?;
     sleep(run.options.warm_up_time()).await;
     // Measure the baseline before the import, because the database is busy with maintenance after it.
     let (mut without, mut with) = (Vec::new(), Vec::new());

@@ -1,6 +1,8 @@
 //! A publish-subscribe service (XEP-0060): the cost of a notification per subscriber, and the time and memory needed to notify
 //! ten times as many.
 
+mod nodes;
+
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -9,7 +11,7 @@ use eider_storage::PubsubRelation;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::fanout::{self, Broadcast};
-use super::{Run, failed, homes, room, sizes};
+use super::{Run, failed, room, sizes};
 use crate::harness::require_root;
 use crate::load::client::{Clients, Features};
 use crate::load::connection::Connection;
@@ -48,7 +50,7 @@ const BROADCAST: Broadcast = Broadcast {
 };
 
 /// The request that publishes the item of a round.
-pub fn publication(node: &str, round: u64) -> String {
+fn publication(node: &str, round: u64) -> String {
     format!(
         "<iq type='set' to='{PUBSUB}' id='p{round}'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
          <publish node='{node}'><item id='last'><entry xmlns='http://www.w3.org/2005/Atom'>\
@@ -58,7 +60,7 @@ pub fn publication(node: &str, round: u64) -> String {
 }
 
 /// The request that subscribes an address.
-pub fn subscription(node: &str, jid: &str) -> String {
+fn subscription(node: &str, jid: &str) -> String {
     format!(
         "<iq type='set' to='{PUBSUB}' id='s'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
          <subscribe node='{node}' jid='{jid}'/></pubsub></iq>"
@@ -66,7 +68,7 @@ pub fn subscription(node: &str, jid: &str) -> String {
 }
 
 /// Whether a stanza announces a published item.
-pub fn is_notification(stanza: &[u8]) -> bool {
+fn is_notification(stanza: &[u8]) -> bool {
     contains(stanza, "<title")
 }
 
@@ -102,7 +104,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
             failed("pubsub", "eider", &error);
         }
         let throughput = match require_root("control groups") {
-            Ok(()) => homes::nodes::measure(run).await,
+            Ok(()) => nodes::measure(run).await,
             refused => refused,
         };
         if let Err(error) = throughput {
@@ -159,7 +161,7 @@ async fn notify_row(run: &Run<'_>, kind: Kind, subscribers: u32, is_stored: bool
 }
 
 /// Creates a pubsub node. Its notifications are `normal` messages if they are to be stored, and otherwise headlines.
-pub async fn create_node(owner: &mut Connection, node: &str, is_stored: bool) -> Result<()> {
+async fn create_node(owner: &mut Connection, node: &str, is_stored: bool) -> Result<()> {
     let kind = if is_stored { "normal" } else { "headline" };
     let request = format!(
         "<iq type='set' to='{PUBSUB}' id='make'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\

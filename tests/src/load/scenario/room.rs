@@ -29,7 +29,7 @@ const ROUNDS: usize = 3;
 /// The timeout for logins and joins.
 pub const SETUP_TIMEOUT: Duration = Duration::from_secs(600);
 
-pub fn delivery_row_name(occupants: u32, suffix: &str) -> String {
+fn delivery_row_name(occupants: u32, suffix: &str) -> String {
     format!("delivery in a room of {occupants}{suffix}")
 }
 /// The row for the time until all have joined.

@@ -55,7 +55,7 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
         Engine::Sqlite => "engine = \"sqlite\"".to_owned(),
         Engine::Postgres => format!(
             "engine = \"postgres\"\ndsn = \"{}\"",
-            site.postgres()?.addresses(&plan.database(Kind::Eider))
+            site.postgres()?.addresses(Kind::Eider.name())
         ),
     };
     let listener = |kind: &str, port: u16, tls: &str| {
@@ -65,16 +65,6 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
              max_connections_per_address = 0\nproxy_networks = [\"{PROXY}\"]\n"
         )
     };
-    let federation = match plan.federates() {
-        true => format!(
-            "[[listeners.s2s]]\naddress = '{}'\n[federation]\nnetworks = ['127.0.0.0/8']\n\
-             strangers_per_domain = 100000000\nstrangers_per_account = 100000000\n\
-             rules = [{{ proof = 'unproven-dialback', class = 'all' }}]\n\
-             [[traffic.classes]]\nname = 'all'\nbytes_per_window = 0\nstanzas_per_window = 0\n",
-            plan.host
-        ),
-        false => String::new(),
-    };
     Ok(format!(
         "data_directory = \"{}\"\n{}\
          [listeners.http]\nport = {}\n{}{}{}\
@@ -82,7 +72,7 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
          [limits]\nsessions_per_address = 0\n\
          [uploads]\nquota_bytes = 1000000000000\nfiles_per_day = 1000000\n\
          [logging]\nlevel = \"warn\"\n\
-         [storage]\n{storage}\n{federation}",
+         [storage]\n{storage}\n",
         directory.display(),
         host(plan),
         ports.http,
@@ -96,9 +86,7 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
 /// reopens it with its own settings.
 async fn create(site: &Site, plan: &Plan, directory: &Path) -> Result<Arc<dyn Storage>> {
     if plan.engine == Engine::Postgres {
-        site.postgres()?
-            .database(&plan.database(Kind::Eider))
-            .await?;
+        site.postgres()?.database(Kind::Eider.name()).await?;
     }
     open(site, plan, directory).await
 }
@@ -112,8 +100,7 @@ pub(super) async fn open(site: &Site, plan: &Plan, directory: &Path) -> Result<A
             Config::Sqlite(config)
         }
         Engine::Postgres => {
-            let mut config =
-                PostgresConfig::new(site.postgres()?.addresses(&plan.database(Kind::Eider)));
+            let mut config = PostgresConfig::new(site.postgres()?.addresses(Kind::Eider.name()));
             config.synchronous_commit = Some("off".to_owned());
             Config::Postgres(config)
         }

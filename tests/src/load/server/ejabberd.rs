@@ -41,7 +41,8 @@ const MODULES: [&str; 17] = [
 ];
 
 fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
-    let (host, database) = (plan.host, plan.database(Kind::Ejabberd));
+    let host = plan.host;
+    let database = Kind::Ejabberd.name();
     let mut text = format!(
         "loglevel: error\ns2s_use_starttls: required\nhosts: [\"{host}\"]\ncertfiles: [\"{}\"]\n\
          disable_sasl_mechanisms: [\"digest-md5\", \"X-OAUTH2\"]\n\
@@ -62,12 +63,6 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
          {{{WEBSOCKET_PATH}: ejabberd_http_ws, {BOSH_PATH}: mod_bosh}}}}",
         ports.web
     )?;
-    if plan.federates() {
-        writeln!(
-            text,
-            "  - {{port: 5269, ip: \"{host}\", module: ejabberd_s2s_in, shaper: none}}"
-        )?;
-    }
     if plan.archive == Archive::On {
         writeln!(
             text,
@@ -79,12 +74,6 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
     text.push_str("modules:\n");
     for module in MODULES {
         writeln!(text, "  {module}: {{}}")?;
-    }
-    if plan.federates() {
-        text.push_str("  mod_s2s_dialback: {}\n");
-    }
-    if plan.rosters == Rosters::Shared {
-        text.push_str("  mod_shared_roster: {}\n");
     }
     text.push_str("  mod_pubsub: {plugins: [flat, pep]}\n");
     let archived = plan.archive == Archive::On;
@@ -103,10 +92,9 @@ fn configuration(site: &Site, plan: &Plan, ports: Ports) -> Result<String> {
 /// Accounts and rosters as Mnesia records, one Erlang term per line. A record is a tuple of its table's name and its fields, and
 /// `<<"text">>` is a string.
 ///
-/// `passwd` has the key (user and host) and the SCRAM keys, which are the same for all accounts. `sr_group` defines a shared
-/// roster group whose members see each other, and `sr_user` adds a member. `roster` has the key (user, host and contact), the
-/// owner, the contact, an empty name, the subscription, the pending request (`none`), and three empty fields for the groups, the
-/// request's text and additional XML.
+/// `passwd` has the key (user and host) and the SCRAM keys, which are the same for all accounts. `roster` has the key (user, host
+/// and contact), the owner, the contact, an empty name, the subscription, the pending request (`none`), and three empty fields
+/// for the groups, the request's text and additional XML.
 fn records(plan: &Plan, installation: &Installation) -> Result<String> {
     // Some versions also have the hash function in the key of `passwd`, or a field `approved` after the subscription.
     let has_hash = installation.declares("ejabberd_auth.hrl", "binary(), atom()}")?;
@@ -119,19 +107,9 @@ fn records(plan: &Plan, installation: &Installation) -> Result<String> {
     let scram =
         format!("{{scram,<<\"{stored}\">>,<<\"{server}\">>,<<\"{salt}\">>,sha256,{ITERATIONS}}}");
     let mut text = String::new();
-    let group = format!("{{<<\"staff\">>,<<\"{}\">>}}", plan.host);
-    if plan.rosters == Rosters::Shared {
-        writeln!(
-            text,
-            "{{sr_group,{group},[{{displayed_groups,[<<\"staff\">>]}}]}}."
-        )?;
-    }
     for index in 0..plan.accounts {
         let user_and_host = format!("<<\"{}\">>,<<\"{}\">>", localpart(index), plan.host);
         writeln!(text, "{{passwd,{{{user_and_host}{hash}}},{scram}}}.")?;
-        if plan.rosters == Rosters::Shared {
-            writeln!(text, "{{sr_user,{{{user_and_host}}},{group}}}.")?;
-        }
         for contact in plan.rosters.contacts(index, plan.accounts) {
             let jid = format!("{{<<\"{}\">>,<<\"{HOST}\">>,<<>>}}", localpart(contact));
             writeln!(
@@ -185,10 +163,10 @@ pub(super) async fn prepare(
     if plan.archive == Archive::On {
         let postgres = site.postgres()?;
         if join_expression.is_none() {
-            let name = plan.database(Kind::Ejabberd);
+            let name = Kind::Ejabberd.name();
             let schema = installation.root.join("usr/share/ejabberd/sql/pg.sql");
-            postgres.database(&name).await?;
-            postgres.run_file(&name, &schema).await?;
+            postgres.database(name).await?;
+            postgres.run_file(name, &schema).await?;
         }
         database_pid = Some(postgres.pid()?);
     }

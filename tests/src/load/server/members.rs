@@ -44,8 +44,8 @@ pub(super) async fn fill(dsn: &str, plan: &Plan) -> Result<()> {
 /// The members of a cluster under load, and their database.
 pub struct Members {
     pub cluster: Cluster,
-    /// The index of the first keeper. After `start`, that member is also the home of all accounts.
-    pub home: usize,
+    /// The index of the first keeper.
+    keeper: usize,
     clients: Clients,
 }
 
@@ -71,11 +71,6 @@ impl Members {
         Ok(cluster)
     }
 
-    /// Starts a cluster in which one member serves all accounts of `plan`. The others only forward connections.
-    pub async fn start(site: &Site, plan: &Plan) -> Result<Self> {
-        Self::start_with(site, plan, MEMBERS, "spread = false\nmirrors = false").await
-    }
-
     /// Starts `count` members, each with its share of the accounts. With `mirrors`, each resumable session is copied to the
     /// member that would take it over.
     pub async fn start_balanced(
@@ -84,9 +79,13 @@ impl Members {
         count: u8,
         mirrors: bool,
     ) -> Result<Self> {
-        let members = Self::start_with(site, plan, count, &format!("mirrors = {mirrors}")).await?;
-        block_in_place(|| members.cluster.await_balanced())?;
-        Ok(members)
+        let config = configuration(plan, &format!("mirrors = {mirrors}"));
+        let cluster = block_in_place(|| {
+            let database = Arc::new(Postgres::start(&["max_connections=300"])?);
+            Cluster::plan(database, count, &config)
+        })?;
+        fill(&cluster.dsn, plan).await?;
+        Self::run_spread(site, cluster, count)
     }
 
     /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as for the servers
@@ -168,29 +167,6 @@ impl Members {
         Ok(homes)
     }
 
-    /// The total bytes that members have sent to other homes.
-    pub async fn bytes_between_homes(&self) -> Result<f64> {
-        let mut bytes = 0.0;
-        for member in self.cluster.running() {
-            let metrics = self.cluster.members[member].metrics().await?;
-            let mut lines = metrics.lines();
-            let count =
-                lines.find_map(|line| line.strip_prefix("eider_between_homes_bytes_total "));
-            bytes += count.context("no bytes are counted")?.parse::<f64>()?;
-        }
-        Ok(bytes)
-    }
-
-    async fn start_with(site: &Site, plan: &Plan, running: u8, options: &str) -> Result<Self> {
-        let extra = configuration(plan, options);
-        let cluster = block_in_place(|| {
-            let database = Arc::new(Postgres::start(&["max_connections=300"])?);
-            Cluster::plan(database, running, &extra)
-        })?;
-        fill(&cluster.dsn, plan).await?;
-        Self::run(site, cluster, running)
-    }
-
     /// Starts the first `running` members, and waits until the slots are spread evenly over them.
     pub fn run_spread(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {
         let members = Self::run(site, cluster, running)?;
@@ -200,7 +176,7 @@ impl Members {
 
     /// Starts the first `running` members, and waits until they are fault tolerant and agree on the keeper.
     fn run(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {
-        let home = block_in_place(|| {
+        let keeper = block_in_place(|| {
             cluster.run(&(0..running.into()).collect::<Vec<_>>())?;
             cluster.wait_until_fault_tolerant()?;
             cluster.await_keeper()
@@ -214,7 +190,7 @@ impl Members {
         };
         Ok(Self {
             cluster,
-            home,
+            keeper,
             clients: Clients {
                 endpoint,
                 keys: site.keys.clone(),
@@ -256,9 +232,9 @@ impl Members {
         self.processes().map(process::resident_kib).sum()
     }
 
-    /// The sum and count of a histogram in the home's metrics.
+    /// The sum and count of a histogram in the first keeper's metrics.
     pub async fn histogram(&self, name: &str) -> Option<(f64, f64)> {
-        let metrics = self.cluster.members[self.home].metrics().await.ok()?;
+        let metrics = self.cluster.members[self.keeper].metrics().await.ok()?;
         histogram(&metrics, name)
     }
 }

@@ -22,17 +22,11 @@ fn configuration(site: &Site, plan: &Plan, directory: &Path, ports: Ports) -> Re
     let at = directory.display();
     let archived = plan.archive == Archive::On;
     let mam = if archived { ";'mam'" } else { "" };
-    let (host, database) = (plan.host, plan.database(Kind::Prosody));
-    let (dialback, s2s) = match plan.federates() {
-        true => (
-            ";'dialback';'s2s_bidi'",
-            format!("s2s_interfaces = {{ '{host}' }}; s2s_secure_auth = false"),
-        ),
-        false => ("", "modules_disabled = { 's2s' }".to_owned()),
-    };
+    let host = plan.host;
+    let database = Kind::Prosody.name();
     let mut text = format!(
         "run_as_root = true; pidfile = '{at}/prosody.pid'; data_path = '{at}/data'\n\
-         modules_enabled = {{ {MODULES}{mam}{dialback} }}; {s2s}\n\
+         modules_enabled = {{ {MODULES}{mam} }}; modules_disabled = {{ 's2s' }}\n\
          c2s_ports = {{ {} }}; c2s_direct_tls_ports = {{ {} }}; interfaces = {{ '127.0.0.1' }}\n\
          authentication = 'internal_hashed'; password_hash = 'SHA-256'; default_iteration_count = {ITERATIONS}\n\
          c2s_require_encryption = true; log = {{ warn = '{at}/prosody.log' }}; plugin_paths = {{}}\n\
@@ -115,9 +109,7 @@ pub(super) async fn prepare(
     accounts(plan, directory)?;
     let mut database_pid = None;
     if plan.archive == Archive::On {
-        site.postgres()?
-            .database(&plan.database(Kind::Prosody))
-            .await?;
+        site.postgres()?.database(Kind::Prosody.name()).await?;
         database_pid = Some(site.postgres()?.pid()?);
     }
     Ok(Prepared {

@@ -17,11 +17,11 @@ use crate::load::server::HOST;
 const PAGE_SIZE: usize = 20;
 /// How far users scroll back before they return to the newest page.
 const SCROLLED_PAGES: u32 = 3;
-pub(super) const BODY: &str =
+const BODY: &str =
     "<body>Are we still meeting for lunch tomorrow?</body><request xmlns='urn:xmpp:receipts'/>";
 const STORE: &str = "<store xmlns='urn:xmpp:hints'/>";
 const FULL_TEXT: &str = "{urn:xmpp:fulltext:0}fulltext";
-pub(super) const MUC: &str = "http://jabber.org/protocol/muc";
+const MUC: &str = "http://jabber.org/protocol/muc";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Action {
@@ -69,7 +69,7 @@ impl Action {
 }
 
 /// The next stanza that contains this text. An error before it fails the run.
-pub(super) async fn expect(client: &mut Connection, text: &str) -> Result<Vec<u8>> {
+async fn expect(client: &mut Connection, text: &str) -> Result<Vec<u8>> {
     let stanza = client
         .wait_for(|stanza| contains(stanza, text) || contains(stanza, "<error"))
         .await?;
@@ -77,7 +77,7 @@ pub(super) async fn expect(client: &mut Connection, text: &str) -> Result<Vec<u8
     Ok(stanza)
 }
 
-pub(super) async fn send(client: &mut Connection, to: &str, id: &str, content: &str) -> Result<()> {
+async fn send(client: &mut Connection, to: &str, id: &str, content: &str) -> Result<()> {
     client.push_stanza(&format!(
         "<message type='chat' to='{to}' id='{id}'>{content}</message>"
     ));
@@ -93,7 +93,7 @@ fn acknowledge(client: &mut Connection) {
 }
 
 /// Waits until the server has handled everything that the client has sent.
-pub(super) async fn ping(client: &mut Connection) -> Result<()> {
+async fn ping(client: &mut Connection) -> Result<()> {
     acknowledge(client);
     client
         .ask(&format!(
@@ -112,7 +112,7 @@ async fn join(client: &mut Connection, room: &str, nick: &str) -> Result<()> {
     expect(client, "<subject").await.map(drop)
 }
 
-pub(super) fn mam_query(archive: &str, field: Option<(&str, &str)>, paging: &str) -> String {
+fn mam_query(archive: &str, field: Option<(&str, &str)>, paging: &str) -> String {
     let field =
         field.map(|(name, value)| format!("<field var='{name}'><value>{value}</value></field>"));
     format!(

@@ -26,7 +26,6 @@ use crate::load::server::{Archive, Engine, HOST, Plan, ROOMS, Rosters, add_accou
 
 /// The size of a group of contacts. The last account of each active group has been removed.
 pub const GROUP_SIZE: u32 = 10;
-pub const APP_ROOMS: u32 = 100;
 pub const MONTH_US: i64 = 2_629_800_000_000;
 const COMMIT_MESSAGES: usize = 500;
 
@@ -38,8 +37,6 @@ pub struct History {
     pub active_groups: u32,
     pub months: u32,
     pub messages: u32,
-    /// If not 0, account 0 has this many more chats and 100 more rooms, which get nine messages in ten.
-    pub app_chats: u32,
 }
 
 pub struct Message {
@@ -58,14 +55,6 @@ pub fn jid(account: u32) -> String {
 
 pub fn room(group: u32) -> String {
     format!("r{group}@{ROOMS}")
-}
-
-pub fn app_contact(number: u32) -> String {
-    format!("customer{number}@{HOST}")
-}
-
-pub fn app_room(number: u32) -> String {
-    format!("team{number}@{ROOMS}")
 }
 
 /// A number below `end`, by Zipf's law: the lower a number, the more likely it is.
@@ -93,50 +82,7 @@ impl History {
         (1..=self.active_groups).map(|group| jid(group * GROUP_SIZE - 1))
     }
 
-    /// A message in one of account 0's additional conversations. It has written every third itself.
-    fn app_message(self, random: &mut Random, at: Timestamp) -> Message {
-        // The numbers below `app_chats` are chats, and the others are rooms.
-        let number = random.below((self.app_chats + APP_ROOMS) as usize) as u32;
-        let (is_own, id, words) = (random.below(3) == 0, random.number(), text(random));
-        let (from, to) = if is_own {
-            (jid(0), app_contact(number))
-        } else {
-            (app_contact(number), jid(0))
-        };
-        let nick = (number >= self.app_chats).then(|| from.replace('@', "."));
-        let flags = RowFlags {
-            archived: true,
-            debt: false,
-            outgoing: is_own && nick.is_none(),
-        };
-        let (attributes, row) = if let Some(nick) = &nick {
-            let room = app_room(number - self.app_chats);
-            (
-                format!("type='groupchat' from='{room}/{nick}'"),
-                (room, from, flags),
-            )
-        } else {
-            (
-                format!("type='chat' from='{from}/load' to='{to}'"),
-                (jid(0), app_contact(number), flags),
-            )
-        };
-        let xml = format!(
-            "<message xmlns='jabber:client' {attributes} id='{id:x}'><body>{words}</body></message>"
-        );
-        Message {
-            at,
-            xml,
-            text: Some(words),
-            rows: vec![row],
-            nick,
-        }
-    }
-
     fn message(self, random: &mut Random, at: Timestamp) -> Message {
-        if self.app_chats > 0 && random.below(10) > 0 {
-            return self.app_message(random, at);
-        }
         let group = zipf_below(random, self.active_groups);
         let member = zipf_below(random, GROUP_SIZE);
         let sender = group * GROUP_SIZE + member;
@@ -221,13 +167,9 @@ impl History {
             public: true,
             persistent: true,
         };
-        let mut rooms = Vec::from_iter(
-            (0..plan.accounts / GROUP_SIZE).map(|group| (room(group), jid(group * GROUP_SIZE))),
-        );
-        if self.app_chats > 0 {
-            rooms.extend((0..APP_ROOMS).map(|number| (app_room(number), jid(0))));
-        }
-        for (room, owner) in rooms {
+        for group in 0..plan.accounts / GROUP_SIZE {
+            let room = room(group);
+            let owner = jid(group * GROUP_SIZE);
             let name = room.split('@').next().unwrap_or_default();
             let id = storage
                 .room_create(ROOMS, name, &settings, &owner, u32::MAX, now, &[])

@@ -63,7 +63,7 @@ pub struct Service {
     /// The webhook and the app server, which only Eider calls.
     pub receivers: Receivers,
     /// For connecting to each member.
-    pub(super) clients: Vec<Clients>,
+    clients: Vec<Clients>,
     snapshot: Option<Snapshot>,
 }
 
@@ -240,25 +240,18 @@ impl Service {
 
     /// CPU time so far: of the servers, and of their database.
     pub(super) fn cpu(&self) -> CpuTime {
-        self.nodes
-            .as_ref()
-            .map_or_else(|| self.cpu_by(process::cpu), Nodes::cpu)
-    }
+        if let Some(nodes) = &self.nodes {
+            return nodes.cpu();
+        }
 
-    /// Like [`Self::cpu`], but more precise. It works only for Eider, and only while no process exits.
-    pub(super) fn exact_cpu(&self) -> CpuTime {
-        self.cpu_by(process::cpu_of_running)
-    }
-
-    fn cpu_by(&self, read: fn(u32) -> Duration) -> CpuTime {
         let servers = self.servers.iter().filter_map(|server| server.process_id());
         let database = self
             .database
             .as_ref()
             .and_then(|(postgres, _)| postgres.process_id());
         CpuTime {
-            server: servers.map(read).sum(),
-            database: database.map(read).unwrap_or_default(),
+            server: servers.map(process::cpu).sum(),
+            database: database.map(process::cpu).unwrap_or_default(),
         }
     }
 }
