@@ -5,7 +5,7 @@
 //! queued in `out`, and a reader (`read`), which also serves the peer's requests and sends the keepalives.
 //!
 //! A *keepalive* is a pong that no ping has asked for, so it costs one write and gets no answer. Each side closes a connection on
-//! which it receives nothing. Eider 0.4.0 sends pings instead, and accepts keepalives.
+//! which it receives nothing.
 //!
 //! Each frame has a channel number. `CONTROL`, `REQUEST` and `REPLY` are fixed, and a reply repeats the number of its request.
 //! The numbers from `FIRST_CHANNEL` on belong to *named channels*, which carry the application's frames in order and without

@@ -109,8 +109,7 @@ impl Notes {
         self.checkpoints[0]
     }
 
-    /// The step from which to continue for a session that cannot report its own, as while a member of 0.4.0 remains. It may then
-    /// get broadcasts twice.
+    /// The step from which to continue for a session whose seat has none yet. It may then get broadcasts twice.
     pub fn assumed_step(&self) -> u64 {
         self.settled_step()
             .max(self.dropped_step)

@@ -49,7 +49,7 @@ pub struct SeatReport {
     pub session: Arc<SessionHandle>,
     pub address: Jid,
     pub position: i64,
-    /// The step up to which it has the other broadcasts. It knows none while a member of 0.4.0 remains.
+    /// The step up to which it has the other broadcasts. `None` if the room has sent it no step yet.
     pub step: Option<u64>,
 }
 

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use eider_base::tasks;
-use eider_core::peers::{FeatureLevel, messages};
+use eider_core::peers::messages;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Delivery;
 use eider_xmpp::stanza::{Kind, Stanza};
@@ -25,15 +25,9 @@ use crate::task::{Job, RoomState, Task, Work};
 const LOOKAHEAD_MAX: usize = 256;
 
 impl Shared {
-    /// Whether this is a cluster in which no member of 0.4.0 remains.
-    fn is_current_cluster(&self) -> bool {
-        let peers = &self.sessions.peers;
-        peers.is_member() && peers.all_support(FeatureLevel::V0_5)
-    }
-
     /// The step to send with a broadcast, or 0. Several broadcasts share [`FIRST_STEP`], and sessions would drop all but one.
     pub(crate) fn step_for_sessions(&self, step: u64) -> u64 {
-        if step > FIRST_STEP && self.is_current_cluster() {
+        if step > FIRST_STEP && self.sessions.peers.is_member() {
             step
         } else {
             0
@@ -65,7 +59,7 @@ impl Task {
         if stanza.kind() != Kind::Presence
             || stanza.is_error()
             || room.delivery_state(to.key) != Some(DeliveryState::Live)
-            || !self.shared.is_current_cluster()
+            || !self.shared.sessions.peers.is_member()
         {
             return None;
         }
@@ -120,8 +114,9 @@ impl Task {
 
     /// Forwards a request to a client. If that refuses it, the room answers on its behalf.
     pub(crate) fn request(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) -> Effects {
-        let (peers, refusal) = (&self.shared.sessions.peers, delivery::refusal(to, &stanza));
-        if self.is_federated(to) || !self.shared.is_current_cluster() {
+        let peers = &self.shared.sessions.peers;
+        let refusal = delivery::refusal(to, &stanza);
+        if self.is_federated(to) || !peers.is_member() {
             let is_refused = to.mailbox.push(Delivery::direct(stanza)).is_err();
             return match refusal {
                 Some(event) if is_refused => self.apply(event),

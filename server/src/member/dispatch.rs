@@ -222,7 +222,7 @@ impl Dispatcher {
         reports
     }
 
-    /// A seat has a step only once all members know that message.
+    /// A seat has no step until its room has sent one, and that of a subscription never has one.
     fn report(&self, session: &Arc<SessionHandle>, seat: Seat) -> Box<dyn Encode> {
         let (who, position) = (self.parts.sessions.describe(session), seat.position());
         match (seat.address, seat.step) {

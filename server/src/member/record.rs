@@ -346,6 +346,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_members_since_the_previous_release_are_supported() {
+        let level = |number: u32| {
+            let part = Part {
+                level: Some(number),
+                ..Part::default()
+            };
+            level_of(&MemberDetails {
+                part: Some(part),
+                ..MemberDetails::default()
+            })
+        };
+        assert_eq!(level(4), None);
+        assert_eq!(level(5), Some(FeatureLevel(5)));
+        assert_eq!(level(6), Some(FeatureLevel(6)));
+    }
+
+    #[test]
     fn clock_offset_includes_its_uncertainty() {
         let at = |seconds: i64| Timestamp(seconds * 1_000_000);
         let clock = |ahead_ms, within_ms| Clock {

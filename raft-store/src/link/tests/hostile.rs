@@ -256,7 +256,6 @@ async fn a_peer_that_does_not_read_is_disconnected() {
     assert!(a.link.peers().is_empty());
 }
 
-/// Eider 0.4.0 sends pings, and closes a connection on which nothing arrives.
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_pings_gets_answers_and_stays_connected() {
     let (_network, _a, c) = hostile(1);

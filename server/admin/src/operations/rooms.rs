@@ -6,7 +6,6 @@ use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::hooks::room_members;
-use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
@@ -338,10 +337,6 @@ async fn set_mute(
     let room = named(room, &context.config)?;
     let jid = acting::address(jid)?.bare_str().to_owned();
     let accounts = context.accounts();
-    if !accounts.sessions.peers.all_support(FeatureLevel::V0_5) {
-        let what = "a member of the cluster runs a version that cannot mute by command";
-        return Err(Failure::new(FailureKind::Failed, what).hint("finish the upgrade first"));
-    }
 
     let change = RoomChange {
         mutes: vec![(jid.clone(), muted)],

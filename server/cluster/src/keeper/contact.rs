@@ -1,8 +1,8 @@
-//! Spares the members from asking the database about each other while all of them reach it.
+//! Members report their database connection in the Raft store, so that others need not poll for it.
 //!
 //! A run keeps a *contact report* in the Raft store for as long as the database answers it. The report names the database server,
 //! because a run that is left on another primary counts as cut off too. A report can only spare a query: `takeover.rs` asks the
-//! database about every run without one, such as a run of version 0.4.0.
+//! database about every run without one.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -292,9 +292,6 @@ fn rooms(lines: &mut Lines) {
         address: jid("r@m/n"),
         position: 2,
     });
-    lines.acked(messages::OccupantChanged {
-        address: jid("r@m/n"),
-    });
     lines.acked(messages::Missed {
         room: bare("r@m"),
         visitor: jid("b@far/2"),

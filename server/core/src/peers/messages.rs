@@ -325,8 +325,7 @@ protocol::messages! {
     /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
     41 => Talkers {} -> Json<Vec<(String, f64)>>;
 
-    /// Sent by 0.4.0 to a room's successor, and ignored: the occupant `address` has joined or left.
-    42 => OccupantChanged { address: Jid } -> ();
+    // Number 42 is retired.
 
     /// Lists an account's clients. With `revoke`, revokes the client with that id, and lists only that one.
     43 => Clients { account: BareJid, revoke: Option<String> } -> Json<Vec<payload::Client>>;

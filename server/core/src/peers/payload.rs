@@ -49,7 +49,7 @@ pub enum Order {
     },
     /// Makes an account a member, unless it has an affiliation.
     Admit(String),
-    /// Like `Subscribe`, and also mutes (`true`) or unmutes accounts. Sent only if all members support `FeatureLevel::V0_5`.
+    /// Like `Subscribe`, and also mutes (`true`) or unmutes accounts.
     Mute {
         fields: Vec<(String, String)>,
         affiliations: Vec<(String, String)>,

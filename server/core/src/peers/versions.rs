@@ -9,12 +9,10 @@ use super::Peers;
 pub struct FeatureLevel(pub u32);
 
 impl FeatureLevel {
-    pub const V0_4: Self = Self(4);
-    /// Rooms send the steps of their broadcasts, and the messages `BackAtStep` and `Relayed` exist.
     pub const V0_5: Self = Self(5);
     /// The oldest version that can run beside this one: the previous release.
-    pub const OLDEST: Self = Self::V0_4;
-    /// The level of this binary.
+    pub const OLDEST: Self = Self::V0_5;
+    /// The level of this binary. It rises only with a new message or format.
     pub const CURRENT: Self = Self::V0_5;
 }
 

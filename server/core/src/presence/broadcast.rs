@@ -67,7 +67,7 @@ impl Prelude {
 }
 
 /// Sent instead of the number of [`Prelude::Nothing`] if the viewer's account refuses nobody, so that the contact's home need not
-/// read it. Version 0.4.0 decodes this as `Nothing` too, and reads the account.
+/// read it.
 pub(super) const NOTHING_WITHOUT_RULES: u8 = 4;
 
 fn show_unavailable(from: &Jid, viewer: &SessionHandle) {

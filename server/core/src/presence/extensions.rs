@@ -128,7 +128,7 @@ pub struct RoomChange {
     pub affiliations: Vec<(String, String)>,
     /// Accounts to subscribe to the room's messages (MUC/Sub) under a nickname, or to unsubscribe if there is none.
     pub subscriptions: Vec<(String, Option<String>)>,
-    /// Accounts to mute (`true`) or unmute. A cluster member of 0.4 does not understand these.
+    /// Accounts to mute (`true`) or unmute.
     pub mutes: Vec<(String, bool)>,
 }
 

@@ -60,7 +60,7 @@ const ARCHIVE_WEIGHT_MAX: u32 = 4;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct HomeState {
     pub has_session: bool,
-    /// Whether a session [probably resumes](is_resumption_likely). Version 0.4.0 does not report this.
+    /// Whether a session [probably resumes](is_resumption_likely).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub expects_resumption: bool,
     /// All of the home's sessions that are catching up.

@@ -83,12 +83,6 @@ impl Handle<Dispatcher> for messages::Relayed {
     }
 }
 
-impl Handle<Dispatcher> for messages::OccupantChanged {
-    async fn handle(self, _: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        receipt.done();
-    }
-}
-
 /// A session has become inactive, or wants all traffic of a room again (XEP-0352). `who` carries its new state to the stand-in.
 /// If it is active again, the room sends the presence that it has held back.
 impl Handle<Dispatcher> for messages::Awake {
