@@ -2,7 +2,8 @@
 const { role, other, iceServers } = await (await fetch(`/setup${location.search}`)).json();
 const MESSAGES = 50;
 
-const post = (name, value) => fetch(`/box/${name}`, { method: "POST", body: JSON.stringify(value) });
+const post = (name, value) =>
+  fetch(`/box/${name}`, { method: "POST", body: JSON.stringify(value) });
 const take = async (name) => (await fetch(`/box/${name}`)).json();
 const when = (target, event, holds) =>
   new Promise((resolve) => {
@@ -14,13 +15,18 @@ const message = (sender, number) => `${sender} ${number} `.repeat(400);
 
 async function describe(connection, name) {
   await connection.setLocalDescription();
-  await when(connection, "icegatheringstatechange", () => connection.iceGatheringState === "complete");
+  await when(
+    connection,
+    "icegatheringstatechange",
+    () => connection.iceGatheringState === "complete",
+  );
   await post(name, connection.localDescription);
 }
 
 async function call(server, index) {
   const connection = new RTCPeerConnection({ iceServers: [server], iceTransportPolicy: "relay" });
-  connection.onicecandidateerror = (error) => console.log(`${error.url}: ${error.errorCode} ${error.errorText}`);
+  connection.onicecandidateerror = (error) =>
+    console.log(`${error.url}: ${error.errorCode} ${error.errorText}`);
   const channel = connection.createDataChannel("data", { negotiated: true, id: 0 });
   const received = [];
   channel.onmessage = (event) => received.push(event.data);

@@ -17,20 +17,30 @@ export function png(width, height, rowAt) {
   const row = (_, y) => Buffer.concat([Buffer.alloc(1), rowAt(y)]);
   const pixels = deflateSync(Buffer.concat(Array.from({ length: height }, row)));
   const signature = Buffer.from("89504e470d0a1a0a", "hex");
-  return Buffer.concat([signature, chunk("IHDR", header), chunk("IDAT", pixels), chunk("IEND", Buffer.alloc(0))]);
+  return Buffer.concat([
+    signature,
+    chunk("IHDR", header),
+    chunk("IDAT", pixels),
+    chunk("IEND", Buffer.alloc(0)),
+  ]);
 }
 
 /** A gradient from the top to the bottom. */
-export const picture = (width, height) => png(width, height, (y) => Buffer.alloc(3 * width, Buffer.from([(255 * y) / height, 120, 200])));
+export const picture = (width, height) =>
+  png(width, height, (y) => Buffer.alloc(3 * width, Buffer.from([(255 * y) / height, 120, 200])));
 
 /** The screen of an Xvfb with 24 bits that was started with `-fbdir DIRECTORY`, or a part of it. */
 export function screenPicture(directory, part) {
   const dump = readFileSync(`${directory}/Xvfb_screen0`);
   // The header of the xwd format.
-  const [headerBytes, screenWidth, screenHeight, rowBytes, colours] = [0, 4, 5, 12, 19].map((field) => dump.readUInt32BE(4 * field));
+  const [headerBytes, screenWidth, screenHeight, rowBytes, colours] = [0, 4, 5, 12, 19].map(
+    (field) => dump.readUInt32BE(4 * field),
+  );
   const { top = 0, width = screenWidth, height = screenHeight } = part ?? {};
   return png(width, height, (y) => {
     const start = headerBytes + 12 * colours + (top + y) * rowBytes;
-    return Buffer.alloc(3 * width).map((_, at) => dump[start + 4 * Math.floor(at / 3) + 2 - (at % 3)]);
+    return Buffer.alloc(3 * width).map(
+      (_, at) => dump[start + 4 * Math.floor(at / 3) + 2 - (at % 3)],
+    );
   });
 }

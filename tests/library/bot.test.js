@@ -6,7 +6,10 @@ import { deviceOf, equals, people, REPOSITORY } from "./support/devices.js";
 import { daemon, Eider, eventually, run } from "./support/servers.js";
 
 const BOT = "bot@localhost";
-const page = readFileSync(`${REPOSITORY}/docs/integrate/bot.md`, "utf8").replaceAll("example.org", "localhost");
+const page = readFileSync(`${REPOSITORY}/docs/integrate/bot.md`, "utf8").replaceAll(
+  "example.org",
+  "localhost",
+);
 const block = (language) => page.match(new RegExp(`\`\`\`${language}\\n(.*?)\`\`\``, "s"))[1];
 
 const options = "federation.enabled = false\nuploads.files_per_day = 1";
@@ -30,7 +33,8 @@ await eventually(() => server.command("hook", "test", "assistant"), 300);
 test("the answer grows, and ends as it is stored, also if its upload is refused", async (t) => {
   const [anna] = await people(t, server, "anna");
   anna.proxy.delayMs = 150;
-  const answers = (device) => device.messages(BOT).flatMap(({ isOwn, text, file }) => (isOwn ? [] : [[text, file?.name]]));
+  const answers = (device) =>
+    device.messages(BOT).flatMap(({ isOwn, text, file }) => (isOwn ? [] : [[text, file?.name]]));
   const shown = new Set();
   const announced = [];
   anna.timeline(BOT).subscribe(() => shown.add(answers(anna).at(-1)?.[0]));

@@ -26,7 +26,13 @@ async function load({ page, proxy }, password, isEncrypted) {
         }
       }
       window.encryption = isEncrypted ? (await import("/omemo/index.js")).omemo() : undefined;
-      window.chat = createChat({ ...options, store: indexedDbStore(), encryption, rewriteUploadUrl, WebSocket: Socket });
+      window.chat = createChat({
+        ...options,
+        store: indexedDbStore(),
+        encryption,
+        rewriteUploadUrl,
+        WebSocket: Socket,
+      });
       window.conversation = chat.conversation(peer);
       window.timeline = conversation.timeline();
     },
@@ -39,7 +45,8 @@ async function load({ page, proxy }, password, isEncrypted) {
 
 const send = ({ page }, ...texts) =>
   page.evaluate((texts) => Promise.all(texts.map((text) => conversation.send({ text }))), texts);
-const hasState = ({ page }, state) => equals(() => page.evaluate(() => chat.status.get().state), state);
+const hasState = ({ page }, state) =>
+  equals(() => page.evaluate(() => chat.status.get().state), state);
 const shown = ({ page }, wanted) =>
   page.evaluate(
     (wanted) =>
@@ -49,7 +56,11 @@ const shown = ({ page }, wanted) =>
         .map(({ text }) => text),
     wanted,
   );
-const drained = ({ page }) => eventually(() => page.evaluate(() => !timeline.get().isLoading && !chat.unsent.get().length), 200);
+const drained = ({ page }) =>
+  eventually(
+    () => page.evaluate(() => !timeline.get().isLoading && !chat.unsent.get().length),
+    200,
+  );
 const stored = async () => (await archivedTexts(server, bert)).map((text) => text.split("\n")[0]);
 const arrives = (text) => eventually(async () => (await stored()).includes(text), 500);
 
@@ -66,22 +77,25 @@ test("in Chromium", async (t) => {
   }
   const first = await openTab(PASSWORD);
 
-  await t.test("a reload keeps the login, the draft, and messages that are on their way or queued", async () => {
-    await send(first, "unanswered");
-    await arrives("unanswered");
-    first.proxy.isDown = true;
-    first.proxy.cut();
-    await first.page.evaluate(async () => {
-      await conversation.send({ text: "photo", file: new File(["content"], "a.png") });
-      await conversation.setDraft("unfinished");
-    });
-    await load(first);
-    await equals(async () => (await shown(first, "queued")).at(-1), "photo");
-    await equals(() => first.page.evaluate(() => conversation.draft.get()), "unfinished");
-    first.proxy.isDown = false;
-    await drained(first);
-    assert.deepEqual(await stored(), ["unanswered", "photo"]);
-  });
+  await t.test(
+    "a reload keeps the login, the draft, and messages that are on their way or queued",
+    async () => {
+      await send(first, "unanswered");
+      await arrives("unanswered");
+      first.proxy.isDown = true;
+      first.proxy.cut();
+      await first.page.evaluate(async () => {
+        await conversation.send({ text: "photo", file: new File(["content"], "a.png") });
+        await conversation.setDraft("unfinished");
+      });
+      await load(first);
+      await equals(async () => (await shown(first, "queued")).at(-1), "photo");
+      await equals(() => first.page.evaluate(() => conversation.draft.get()), "unfinished");
+      first.proxy.isDown = false;
+      await drained(first);
+      assert.deepEqual(await stored(), ["unanswered", "photo"]);
+    },
+  );
 
   const second = await openTab();
   await t.test("two tabs write at once, and show the same", async () => {
@@ -123,9 +137,11 @@ test("in Chromium", async (t) => {
     await peer.omemo.setEncrypted(anna, true);
     await peer.say(anna, "secret");
     await Promise.all([send(second, "secret 1"), send(other, "secret 2")]);
-    for (const text of ["secret 1", "secret 2"]) assert.ok((await peer.sees(anna, text)).encryption);
+    for (const text of ["secret 1", "secret 2"])
+      assert.ok((await peer.sees(anna, text)).encryption);
     await load(second, undefined, true);
-    for (const tab of [second, other]) await equals(() => texts(tab), ["secret", "secret 1", "secret 2"]);
+    for (const tab of [second, other])
+      await equals(() => texts(tab), ["secret", "secret 1", "secret 2"]);
   });
   assert.deepEqual(errors, []);
 });

@@ -10,7 +10,11 @@ const [server] = await startCluster({ options: "federation.enabled = false", env
 async function deleteNewestRow({ address }) {
   const owner = `(SELECT id FROM account WHERE localpart = '${address.split("@")[0]}')`;
   const newest = `(SELECT max(pos) FROM archive WHERE owner = ${owner})`;
-  await run("psql", [DATABASE, "-c", `DELETE FROM archive WHERE owner = ${owner} AND pos = ${newest}`]);
+  await run("psql", [
+    DATABASE,
+    "-c",
+    `DELETE FROM archive WHERE owner = ${owner} AND pos = ${newest}`,
+  ]);
 }
 
 const RETURNS = {

@@ -20,32 +20,53 @@ const address = await server.addUser("agent");
 const customers = Array.from({ length: CHATS }, (_, number) => `customer${number}@shop.localhost`);
 const groups = Array.from({ length: GROUPS }, (_, number) => `order${number}@conference.localhost`);
 
-const token = await run(server.words[0], [...server.words.slice(1), "token", "add", "backend", "--scope", "all"]);
-const headers = { authorization: `Bearer ${token.stdout.trim()}`, "content-type": "application/json" };
+const token = await run(server.words[0], [
+  ...server.words.slice(1),
+  "token",
+  "add",
+  "backend",
+  "--scope",
+  "all",
+]);
+const headers = {
+  authorization: `Bearer ${token.stdout.trim()}`,
+  "content-type": "application/json",
+};
 const remaining = customers.values();
 async function addCustomers() {
   for (const account of remaining) {
     const body = JSON.stringify({ account });
-    const response = await fetch("http://127.0.0.1:5280/api/v1/user-add", { method: "POST", headers, body });
+    const response = await fetch("http://127.0.0.1:5280/api/v1/user-add", {
+      method: "POST",
+      headers,
+      body,
+    });
     assert.ok(response.ok, await response.text());
   }
 }
 await Promise.all(Array.from({ length: 8 }, addCustomers));
 
 const BODY = "<body>Your order is on its way, and will arrive on Monday.</body>";
-const SUBSCRIBE = "<subscribe xmlns='urn:xmpp:mucsub:0' nick='Agent'><event node='urn:xmpp:mucsub:nodes:messages'/></subscribe>";
+const SUBSCRIBE =
+  "<subscribe xmlns='urn:xmpp:mucsub:0' nick='Agent'><event node='urn:xmpp:mucsub:nodes:messages'/></subscribe>";
 
 /** Sends the stanzas through several sessions at once. */
 async function sendAll(stanzas) {
   async function work(exchange) {
     while (stanzas.length > 0)
-      assert.doesNotMatch((await exchange([...stanzas.splice(0, 25), PING], /id=.p\b/)).join(), /<error/);
+      assert.doesNotMatch(
+        (await exchange([...stanzas.splice(0, 25), PING], /id=.p\b/)).join(),
+        /<error/,
+      );
   }
   await Promise.all(Array.from({ length: 4 }, () => plainSession(server, address, work)));
 }
 await plainSession(server, address, async (exchange) => {
   for (const to of groups)
-    assert.doesNotMatch((await exchange([`<iq type='set' id='s' to='${to}'>${SUBSCRIBE}</iq>`])).join(), /<error/);
+    assert.doesNotMatch(
+      (await exchange([`<iq type='set' id='s' to='${to}'>${SUBSCRIBE}</iq>`])).join(),
+      /<error/,
+    );
 });
 await sendAll(groups.map((to) => `<message type='groupchat' to='${to}'>${BODY}</message>`));
 await sendAll(customers.map((to) => `<message type='chat' to='${to}'>${BODY}</message>`));
@@ -56,7 +77,8 @@ test("with 2,200 conversations", async (t) => {
   await equals(() => agent.chat.conversations.get().length, CHATS + GROUPS);
 
   async function quiet() {
-    for (let before; before !== agent.proxy.bytes; await setTimeout(QUIET_MS)) before = agent.proxy.bytes;
+    for (let before; before !== agent.proxy.bytes; await setTimeout(QUIET_MS))
+      before = agent.proxy.bytes;
   }
   async function costs(name, bytesMax, work) {
     await t.test(`${name} costs at most ${bytesMax} bytes`, async (t) => {
@@ -95,17 +117,33 @@ test("with 2,200 conversations", async (t) => {
         await exchange([change(bert.address, "read='true'")]);
       }),
     );
-    await eventually(() => agent.summary(groups[7]).pinned && !agent.summary(customers[7]) && !agent.summary(bert).unread);
+    await eventually(
+      () =>
+        agent.summary(groups[7]).pinned &&
+        !agent.summary(customers[7]) &&
+        !agent.summary(bert).unread,
+    );
   });
 
-  await t.test("after so many changes that they need several requests, a restarted app equals a new one", async () => {
-    await agent.chat.close();
-    await plainSession(server, address, (exchange) =>
-      exchange([...customers.slice(0, 600).map((to) => `<message type='chat' to='${to}'><body>News</body></message>`), PING]),
-    );
-    agent.start();
-    const fresh = await (await deviceOf(t, agent)).online();
-    assert.equal(fresh.chat.conversations.get().length, CHATS + GROUPS + 1);
-    await eventually(() => assert.deepEqual(agent.chat.conversations.get(), fresh.chat.conversations.get()), 1000);
-  });
+  await t.test(
+    "after so many changes that they need several requests, a restarted app equals a new one",
+    async () => {
+      await agent.chat.close();
+      await plainSession(server, address, (exchange) =>
+        exchange([
+          ...customers
+            .slice(0, 600)
+            .map((to) => `<message type='chat' to='${to}'><body>News</body></message>`),
+          PING,
+        ]),
+      );
+      agent.start();
+      const fresh = await (await deviceOf(t, agent)).online();
+      assert.equal(fresh.chat.conversations.get().length, CHATS + GROUPS + 1);
+      await eventually(
+        () => assert.deepEqual(agent.chat.conversations.get(), fresh.chat.conversations.get()),
+        1000,
+      );
+    },
+  );
 });

@@ -18,18 +18,32 @@ const texts = (timeline) => timeline.get().messages.map(({ text }) => text);
 function start(t, skewMs) {
   const clock = Object.assign(new FakeClock(t), { skewMs });
   const server = new FakeServer(clock);
-  const options = { url: "wss://example.org/ws", address: ACCOUNT, password: () => "secret", WebSocket: server.WebSocket };
+  const options = {
+    url: "wss://example.org/ws",
+    address: ACCOUNT,
+    password: () => "secret",
+    WebSocket: server.WebSocket,
+  };
   return { clock, server, connect: (store) => library.createChat({ ...options, store }) };
 }
 
 /** All that an app can have open. */
 function openScreens(chat) {
-  const timelines = new Map(CONVERSATIONS.map((address) => [address, chat.conversation(address).timeline()]));
+  const timelines = new Map(
+    CONVERSATIONS.map((address) => [address, chat.conversation(address).timeline()]),
+  );
   let members;
-  chat.groups.onMembers((group) => chat.groups.members(group).then((found) => (members = found), assertOffline));
+  chat.groups.onMembers((group) =>
+    chat.groups.members(group).then((found) => (members = found), assertOffline),
+  );
   async function read() {
-    for (const timeline of timelines.values()) while (timeline.get().hasOlder) await timeline.loadOlder();
-    return { timelines: [...timelines.values()].map((timeline) => timeline.get()), list: chat.conversations.get(), members };
+    for (const timeline of timelines.values())
+      while (timeline.get().hasOlder) await timeline.loadOlder();
+    return {
+      timelines: [...timelines.values()].map((timeline) => timeline.get()),
+      list: chat.conversations.get(),
+      members,
+    };
   }
   return { timelines, read };
 }
@@ -39,7 +53,8 @@ const assertOffline = (error) => assert.equal(error.code, "offline");
 function actions({ server, clock, chat, timelines, random, pick }) {
   let count = 0;
   const text = () => `text${++count}`;
-  const other = (address) => (address.includes("@rooms.") ? pick(["bert", "carla"]) : address.split("@")[0]);
+  const other = (address) =>
+    address.includes("@rooms.") ? pick(["bert", "carla"]) : address.split("@")[0];
   const anybody = (address) => pick(["anna", other(address), other(address)]);
   const recent = (address) => pick(server.conversation(address).messages.slice(-4));
   const reference = (address, { id, row }) => (address.includes("@rooms.") ? row.id : id);
@@ -55,7 +70,11 @@ function actions({ server, clock, chat, timelines, random, pick }) {
     write,
     withRecent((address, { user, id }) => server.write(address, user, edit(id, text()))),
     withRecent((address, message) => {
-      server.write(address, message.user, `<retract xmlns='urn:xmpp:message-retract:1' id='${reference(address, message)}'/>`);
+      server.write(
+        address,
+        message.user,
+        `<retract xmlns='urn:xmpp:message-retract:1' id='${reference(address, message)}'/>`,
+      );
     }),
     withRecent((address, message) => {
       const reaction = pick(["", "<reaction>👍</reaction>", "<reaction>🎉</reaction>"]);
@@ -70,10 +89,15 @@ function actions({ server, clock, chat, timelines, random, pick }) {
     function stream(address) {
       const bot = other(address);
       const id = server.write(address, bot, body("..."));
-      const message = Object.assign(server.conversation(address).messages.at(-1), { isStreaming: true });
+      const message = Object.assign(server.conversation(address).messages.at(-1), {
+        isStreaming: true,
+      });
       let due = 0;
       for (let steps = random(6); steps > 0; steps--) {
-        setTimeout(() => server.write(address, bot, edit(id, text()) + pick([NO_STORE, NO_STORE, ""])), (due += random(300)));
+        setTimeout(
+          () => server.write(address, bot, edit(id, text()) + pick([NO_STORE, NO_STORE, ""])),
+          (due += random(300)),
+        );
       }
       setTimeout(() => {
         server.write(address, bot, edit(id, text()));
@@ -83,13 +107,15 @@ function actions({ server, clock, chat, timelines, random, pick }) {
     (address) => chat.conversation(address).send({ text: text() }),
     function editOwn(address) {
       const message = shown(address);
-      if (message?.isOwn && !message.retracted) return chat.conversation(address).edit(message, text());
+      if (message?.isOwn && !message.retracted)
+        return chat.conversation(address).edit(message, text());
     },
     function read(address) {
       const message = shown(address);
       if (message) chat.conversation(address).markRead(message);
     },
-    (address) => server.conversation(address).messages.length > 0 && server.pin(address, random(2) > 0),
+    (address) =>
+      server.conversation(address).messages.length > 0 && server.pin(address, random(2) > 0),
     () =>
       server.setMember(
         pick(["bert", "carla"]),
@@ -112,7 +138,8 @@ const { SEED, SEEDS = 40 } = process.env;
 for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => index)) {
   test(`seed ${seed}`, async (t) => {
     let count = 0;
-    const random = (limit) => createHash("sha256").update(`${seed} ${count++}`).digest().readUInt32BE() % limit;
+    const random = (limit) =>
+      createHash("sha256").update(`${seed} ${count++}`).digest().readUInt32BE() % limit;
     const pick = (list) => list[random(list.length || 1)];
     replace(t, Math, "random", () => random(1000) / 1000);
     const { clock, server, connect } = start(t, pick(SKEWS_MS));
@@ -138,11 +165,15 @@ for (const seed of SEED ? [SEED] : Array.from({ length: SEEDS }, (_, index) => i
       await clock.wait(fresh.close());
 
       for (const [address, timeline] of timelines) {
-        const expected = server.conversation(address).messages.map(({ text, isRetracted }) => (isRetracted ? "" : text));
+        const expected = server
+          .conversation(address)
+          .messages.map(({ text, isRetracted }) => (isRetracted ? "" : text));
         assert.deepEqual(texts(timeline), expected);
       }
       assert.deepEqual(
-        screens.list.flatMap(({ address, latest, unread }) => (latest ? [[address, latest.text, unread]] : [])),
+        screens.list.flatMap(({ address, latest, unread }) =>
+          latest ? [[address, latest.text, unread]] : [],
+        ),
         server.list().map(({ address, latest, unread }) => [address, latest.text, unread]),
       );
       assert.equal(screens.members.length, server.members.size);
@@ -157,13 +188,20 @@ async function openChat(t, skewMs) {
   const chat = connect();
   const timeline = chat.conversation(BERT).timeline();
   await clock.pass(5000);
-  return { clock, server, chat, timeline, write: (content, options) => server.write(BERT, "bert", content, options) };
+  return {
+    clock,
+    server,
+    chat,
+    timeline,
+    write: (content, options) => server.write(BERT, "bert", content, options),
+  };
 }
 
 for (const skewMs of SKEWS_MS) {
   test(`with a clock that is ${skewMs} ms ahead, live messages have their place and time at once`, async (t) => {
     const { clock, server, chat, timeline, write } = await openChat(t, skewMs);
-    for (const content of [body(1) + NO_STORE, body(2), body(3) + NO_STORE, body(4)]) write(content);
+    for (const content of [body(1) + NO_STORE, body(2), body(3) + NO_STORE, body(4)])
+      write(content);
     const written = clock.now;
     await clock.pass(200);
     assert.deepEqual(texts(timeline), ["1", "2", "3", "4"]);

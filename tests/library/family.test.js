@@ -2,16 +2,28 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { archivedTexts, deviceOf, equals, library, people, plainSession } from "./support/devices.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  library,
+  people,
+  plainSession,
+} from "./support/devices.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, eventually } from "./support/servers.js";
 
-const server = await new Eider({ options: 'federation.enabled = false\nuploads.file_max_bytes = "1 MiB"' }).start();
+const server = await new Eider({
+  options: 'federation.enabled = false\nuploads.file_max_bytes = "1 MiB"',
+}).start();
 const PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
 const OPTIONS = { separateCaption: true, mayBeOvertaken: true };
-const photo = (name, bytes = 5) => ({ file: new File(["x".repeat(bytes)], name, { type: "image/png" }) });
+const photo = (name, bytes = 5) => ({
+  file: new File(["x".repeat(bytes)], name, { type: "image/png" }),
+});
 const shown = (device, peer) => device.messages(peer).map(({ text, file }) => file?.name ?? text);
-const slotsOf = (device) => device.sent.filter((frame) => frame.includes("<request xmlns=\"urn:xmpp:http:upload:0\"")).length;
+const slotsOf = (device) =>
+  device.sent.filter((frame) => frame.includes('<request xmlns="urn:xmpp:http:upload:0"')).length;
 
 /** Sends messages as another app of `from` would. */
 const fromApp = (from, to, contents) =>
@@ -30,7 +42,11 @@ async function heldUploads() {
   const uploads = await Proxy.start(() => server.port);
   let release;
   uploads.gate = new Promise((resolve) => (release = resolve));
-  return { release, rewriteUploadUrl: (url) => url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`) };
+  return {
+    release,
+    rewriteUploadUrl: (url) =>
+      url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`),
+  };
 }
 
 describe("a family", { concurrency: 4 }, () => {
@@ -41,7 +57,8 @@ describe("a family", { concurrency: 4 }, () => {
     const listeners = [];
     const store = {
       get: memory.get,
-      update: (key, change) => memory.update(key, change).then(() => listeners.forEach((onChange) => onChange(key))),
+      update: (key, change) =>
+        memory.update(key, change).then(() => listeners.forEach((onChange) => onChange(key))),
       share: async (_, onChange) => ({ tab: listeners.push(onChange), close() {} }),
     };
     const account = { server, address: await server.addUser("tabs") };
@@ -58,9 +75,15 @@ describe("a family", { concurrency: 4 }, () => {
   test("a caption follows its file, whose body is only the URL even in a reply", async (t) => {
     const [bert] = await people(t, server, "bert");
     const { release, rewriteUploadUrl } = await heldUploads();
-    const anna = await deviceOf(t, { server, address: await server.addUser("captions") }, { rewriteUploadUrl });
+    const anna = await deviceOf(
+      t,
+      { server, address: await server.addUser("captions") },
+      { rewriteUploadUrl },
+    );
     const question = await anna.say(bert, "Guess");
-    const key = await anna.with(bert).send({ text: "Our cat", replyTo: question, ...photo("cat.png") }, OPTIONS);
+    const key = await anna
+      .with(bert)
+      .send({ text: "Our cat", replyTo: question, ...photo("cat.png") }, OPTIONS);
     assert.equal(anna.messages(bert)[1].replyTo.key, question.key);
     await anna.say(bert, "later");
     release();
@@ -68,8 +91,14 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(() => shown(bert, anna), ["Guess", "later", "cat.png", "Our dog"]);
 
     const [, , file, caption] = bert.messages(anna);
-    assert.deepEqual([file.replyTo.text, caption.captionOf, anna.messages(bert)[3].captionOf], ["Guess", file.key, key]);
-    assert.deepEqual((await archivedTexts(server, bert.address)).slice(2, 4), [file.file.url, "Our cat"]);
+    assert.deepEqual(
+      [file.replyTo.text, caption.captionOf, anna.messages(bert)[3].captionOf],
+      ["Guess", file.key, key],
+    );
+    assert.deepEqual((await archivedTexts(server, bert.address)).slice(2, 4), [
+      file.file.url,
+      "Our cat",
+    ]);
   });
 
   test("a caption fails, is retried and is discarded with its file", async (t) => {
@@ -93,14 +122,19 @@ describe("a family", { concurrency: 4 }, () => {
     const { file, isForwarded } = await carla.sees(bert, "cat");
     assert.notEqual(file.url, original.file.url);
     assert.deepEqual([{ ...file, url: original.file.url }, isForwarded], [original.file, true]);
-    assert.equal(await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text(), "xxxxx");
+    assert.equal(
+      await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text(),
+      "xxxxx",
+    );
 
     // The tests' `rewriteUploadUrl` would let it be fetched.
     const url = original.file.url.replace("localhost", "other.test");
     await anna.say(bert, "remote", { attachment: { name: "a.png", url } });
     await bert.with(carla).forward(await bert.sees(anna, "remote"));
     assert.equal((await carla.sees(bert, "remote")).file.url, url);
-    await assert.rejects(bert.with(carla).forward({ ...original, retracted: { by: "sender" } }), { code: "invalid" });
+    await assert.rejects(bert.with(carla).forward({ ...original, retracted: { by: "sender" } }), {
+      code: "invalid",
+    });
   });
 
   test("an encrypted message gets neither a receipt nor a read marker", async (t) => {
@@ -113,7 +147,10 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(() => [anna.messages(bert).length, anna.summary(bert).unread], [2, 2]);
     anna.with(bert).markRead(anna.messages(bert)[1]);
     anna.with(bert).markRead(anna.summary(bert).latest);
-    await equals(() => [bert.messages(anna).map(({ state }) => state), anna.summary(bert).unread], [["read", "sent"], 1]);
+    await equals(
+      () => [bert.messages(anna).map(({ state }) => state), anna.summary(bert).unread],
+      [["read", "sent"], 1],
+    );
     assert.doesNotMatch(anna.sent.join(), /id="secret"/);
     await anna.with(bert).setFlags({ markedUnread: false });
     await equals(() => anna.summary(bert).unread, 0);
@@ -130,7 +167,10 @@ describe("a family", { concurrency: 4 }, () => {
       source: `<body>${url}</body><attach-to xmlns='urn:xmpp:message-attaching:1' id='announcement'/>
         <sources xmlns='urn:xmpp:sfs:0'><url-data xmlns='http://jabber.org/protocol/url-data' target='${url}'/></sources>`,
     });
-    await equals(() => [anna.messages(bert).map(({ file }) => file), heard], Array(2).fill([{ name: "cat.png", url }]));
+    await equals(
+      () => [anna.messages(bert).map(({ file }) => file), heard],
+      Array(2).fill([{ name: "cat.png", url }]),
+    );
     const laptop = await deviceOf(t, anna);
     await eventually(() => laptop.summary(bert).unread > 0);
     anna.with(bert).markRead(anna.messages(bert)[0]);
@@ -143,13 +183,17 @@ describe("a family", { concurrency: 4 }, () => {
     const sent = await anna.say(bert, "the code is pelican");
     await anna.with(bert).edit(sent, "the code is pelican now");
     await bert.say(anna, "thanks", { replyTo: await bert.sees(anna, "the code is pelican now") });
-    await equals(async () => (await bert.chat.search("pelican")).map(({ text }) => text), ["the code is pelican now"]);
+    await equals(
+      async () => (await bert.chat.search("pelican")).map(({ text }) => text),
+      ["the code is pelican now"],
+    );
     const retractions = [];
     bert.chat.onRetraction((conversation) => retractions.push(conversation));
     await anna.with(bert).retract(sent);
     await equals(() => retractions, [anna.address]);
     await anna.drained();
-    for (const options of [{}, { conversation: anna.address }]) assert.deepEqual(await bert.chat.search("pelican", options), []);
+    for (const options of [{}, { conversation: anna.address }])
+      assert.deepEqual(await bert.chat.search("pelican", options), []);
     const found = await bert.chat.search("thanks");
     assert.equal(found.length, 1);
     assert.doesNotMatch(JSON.stringify(found), /pelican/);
@@ -182,10 +226,14 @@ describe("a family", { concurrency: 4 }, () => {
 
   test("the offered roles and mutes are those that the server allows", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
-    const group = await anna.chat.groups.create({ name: "Class", members: [bert.address, carla.address] });
+    const group = await anna.chat.groups.create({
+      name: "Class",
+      members: [bert.address, carla.address],
+    });
     for (const { chat } of [bert, carla]) await chat.groups.join(group);
     await anna.chat.groups.setRole(group, bert.address, "admin");
-    const allowed = async ({ chat }) => Object.entries(await chat.groups.rights(group)).flatMap(([name, is]) => (is ? name : []));
+    const allowed = async ({ chat }) =>
+      Object.entries(await chat.groups.rights(group)).flatMap(([name, is]) => (is ? name : []));
     assert.deepEqual(await Promise.all([anna, bert, carla].map(allowed)), [
       ["role", "mayInvite", "mayEdit", "mayModerate", "mayDelete", "isLastOwner"],
       ["role", "mayInvite", "mayModerate"],
@@ -194,12 +242,20 @@ describe("a family", { concurrency: 4 }, () => {
     await assert.rejects(carla.chat.groups.invite(group, "dora@localhost"), { code: "forbidden" });
 
     const offers = async ({ chat }) =>
-      (await chat.groups.members(group)).map(({ assignableRoles, mayBeMuted }) => [assignableRoles.join(), mayBeMuted]);
+      (await chat.groups.members(group)).map(({ assignableRoles, mayBeMuted }) => [
+        assignableRoles.join(),
+        mayBeMuted,
+      ]);
     const nothing = ["", false];
-    await equals(() => offers(anna), [nothing, ["owner,member,none,banned", false], ["owner,admin,none,banned", true]]);
+    await equals(
+      () => offers(anna),
+      [nothing, ["owner,member,none,banned", false], ["owner,admin,none,banned", true]],
+    );
     await equals(() => offers(bert), [nothing, nothing, ["none,banned", true]]);
     await equals(() => offers(carla), [nothing, nothing, nothing]);
-    await assert.rejects(bert.chat.groups.setRole(group, carla.address, "admin"), { code: "forbidden" });
+    await assert.rejects(bert.chat.groups.setRole(group, carla.address, "admin"), {
+      code: "forbidden",
+    });
     await bert.chat.groups.setMuted(group, carla, true);
     assert.equal((await carla.say(group, "muted")).error.code, "forbidden");
   });
@@ -214,12 +270,16 @@ describe("a family", { concurrency: 4 }, () => {
     for (const { chat } of [bert, carla]) await chat.groups.join(group);
     await anna.chat.groups.setRole(group, bert.address, "owner");
     await anna.chat.groups.leave(group);
-    const members = async () => (await bert.chat.groups.members(group)).map(({ address }) => address);
+    const members = async () =>
+      (await bert.chat.groups.members(group)).map(({ address }) => address);
     await equals(members, [bert.address, carla.address]);
 
     await assert.rejects(carla.chat.groups.delete(group), { code: "forbidden" });
     await bert.chat.groups.delete(group);
-    await equals(() => [anna.summary(group), bert.summary(group), carla.summary(group).left], [undefined, undefined, true]);
+    await equals(
+      () => [anna.summary(group), bert.summary(group), carla.summary(group).left],
+      [undefined, undefined, true],
+    );
     await carla.chat.groups.leave(group);
     await equals(() => carla.summary(group), undefined);
     assert.doesNotMatch(JSON.stringify(await server.command("room", "list")), new RegExp(group));
@@ -234,7 +294,10 @@ describe("a family", { concurrency: 4 }, () => {
     const anna = await deviceOf(t, { server, address });
     await equals(() => anna.summary(group).unread, 1);
     await anna.chat.groups.leave(group);
-    await equals(() => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]), [true, true, 0]);
+    await equals(
+      () => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]),
+      [true, true, 0],
+    );
   });
 
   test("a group's last owner has a successor, and a timeline can show who has joined or left", async (t) => {
@@ -250,11 +313,23 @@ describe("a family", { concurrency: 4 }, () => {
 
     const lines = (timeline) => timeline.get().messages.map(({ event, text }) => event ?? text);
     const line = ({ address }, type) => ({ type, address });
-    const expected = [line(bert, "joined"), "hello", line(carla, "joined"), line(carla, "removed"), line(anna, "left")];
+    const expected = [
+      line(bert, "joined"),
+      "hello",
+      line(carla, "joined"),
+      line(carla, "removed"),
+      line(anna, "left"),
+    ];
     const laptop = await deviceOf(t, bert);
     const opened = laptop.with(group).timeline({ events: true });
-    await equals(() => [lines(open), lines(opened), bert.texts(group)], [expected, expected, ["hello"]]);
-    await equals(() => [laptop.summary(group).latest.text, laptop.summary(group).unread], ["hello", 1]);
+    await equals(
+      () => [lines(open), lines(opened), bert.texts(group)],
+      [expected, expected, ["hello"]],
+    );
+    await equals(
+      () => [laptop.summary(group).latest.text, laptop.summary(group).unread],
+      ["hello", 1],
+    );
     bert.with(group).markRead(open.get().messages.at(-1));
     await equals(() => laptop.summary(group).unread, 0);
   });
@@ -264,7 +339,8 @@ describe("a family", { concurrency: 4 }, () => {
     const address = await server.addUser("absent");
     const { groups } = anna.chat;
     const group = await groups.create({ name: "Class", members: [address] });
-    const muted = async () => (await groups.members(group)).flatMap((member) => (member.isMuted ? member.address : []));
+    const muted = async () =>
+      (await groups.members(group)).flatMap((member) => (member.isMuted ? member.address : []));
     await groups.setMuted(group, { address }, true);
     await groups.setPublic(group, true);
     await groups.setMuted(group, { address: "stranger@example.org" }, true);
@@ -275,7 +351,8 @@ describe("a family", { concurrency: 4 }, () => {
 
   test("a retraction deletes the file, but not its forwarded copy", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
-    const status = async ({ file }) => (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).status;
+    const status = async ({ file }) =>
+      (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).status;
     const sent = await anna.say(bert, "cat", photo("cat.png"));
     await bert.with(carla).forward(await bert.sees(anna, "cat"));
     const copy = await carla.sees(bert, "cat");
@@ -287,7 +364,16 @@ describe("a family", { concurrency: 4 }, () => {
   test("a subscribed group's new name is listed at once", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = "order@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "roomname=Old", "--owner", anna.address, "--subscribe");
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "roomname=Old",
+      "--owner",
+      anna.address,
+      "--subscribe",
+    );
     await anna.say(group, "hello");
     await equals(() => anna.summary(group).name, "Old");
     await server.command("room", "set", group, "roomname=New");
@@ -298,7 +384,11 @@ describe("a family", { concurrency: 4 }, () => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     await anna.chat.people.add(bert.address);
     await bert.chat.people.add(anna.address);
-    const nick = { name: "nick", attrs: { xmlns: "http://jabber.org/protocol/nick" }, children: ["Bert Olsen"] };
+    const nick = {
+      name: "nick",
+      attrs: { xmlns: "http://jabber.org/protocol/nick" },
+      children: ["Bert Olsen"],
+    };
     await bert.chat.pubsub.publish(nick.attrs.xmlns, nick, { service: bert.address });
     assert.equal((await anna.chat.people.profile(bert.address)).name, "Bert Olsen");
   });

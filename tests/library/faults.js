@@ -23,26 +23,53 @@ const {
 
 function generator(name) {
   let count = 0;
-  return (limit) => createHash("sha256").update(`${seed} ${name} ${count++}`).digest().readUInt32BE() % limit;
+  return (limit) =>
+    createHash("sha256").update(`${seed} ${name} ${count++}`).digest().readUInt32BE() % limit;
 }
 const random = generator("actions");
 const randomRoute = generator("routes");
 const pick = (list) => list[random(list.length || 1)];
 
 const clock = new Clock();
-const settings = { options: "federation.enabled = false", host: "erase_retracted = true", env: clock.env };
-const servers = members ? await startCluster(settings) : [await new Eider(settings).startSupervised()];
+const settings = {
+  options: "federation.enabled = false",
+  host: "erase_retracted = true",
+  env: clock.env,
+};
+const servers = members
+  ? await startCluster(settings)
+  : [await new Eider(settings).startSupervised()];
 const balancer = {
   get port() {
     return servers[randomRoute(servers.length)].port;
   },
 };
 
-const accounts = await Promise.all(["anna", "bert", "carla"].map((name) => servers[0].addUser(name)));
+const accounts = await Promise.all(
+  ["anna", "bert", "carla"].map((name) => servers[0].addUser(name)),
+);
 const groups = ["joined@conference.localhost", "subscribed@conference.localhost"];
 for (const [group, ...flags] of [[groups[0]], [groups[1], "--subscribe"]]) {
-  await servers[0].command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", accounts[0], ...flags);
-  await servers[0].command("room", "set", group, "--member", accounts[1], "--member", accounts[2], ...flags);
+  await servers[0].command(
+    "room",
+    "create",
+    group,
+    "membersonly=1",
+    "whois=anyone",
+    "--owner",
+    accounts[0],
+    ...flags,
+  );
+  await servers[0].command(
+    "room",
+    "set",
+    group,
+    "--member",
+    accounts[1],
+    "--member",
+    accounts[2],
+    ...flags,
+  );
 }
 
 /** With encryption, the archives have only ids, whose texts the outboxes tell. */
@@ -53,15 +80,21 @@ async function logIn(address, browser) {
   const tab = await Tab.open(balancer, address, browser);
   tab.browser.onWrite = (key, value) => {
     if (!key.endsWith("/outbox") || !value) return;
-    for (const entry of JSON.parse(Buffer.from(value))) textsById.set(entry.id, (entry.hidden ?? entry).text);
+    for (const entry of JSON.parse(Buffer.from(value)))
+      textsById.set(entry.id, (entry.hidden ?? entry).text);
   };
   return tab;
 }
 
 const laptops = await Promise.all([...accounts, ...accounts].map((address) => logIn(address)));
-const secondTabs = await Promise.all(laptops.slice(0, encrypted ? 3 : 0).map(({ address, browser }) => logIn(address, browser)));
+const secondTabs = await Promise.all(
+  laptops.slice(0, encrypted ? 3 : 0).map(({ address, browser }) => logIn(address, browser)),
+);
 const devices = [...laptops, ...secondTabs];
-const peersOf = (device) => [...accounts.filter((address) => address !== device.address), ...groups];
+const peersOf = (device) => [
+  ...accounts.filter((address) => address !== device.address),
+  ...groups,
+];
 const openAll = (device) => peersOf(device).forEach((peer) => device.timeline(peer));
 
 /** The texts for which `send` or `edit` has resolved. Those that may be retracted are not among them. */
@@ -108,7 +141,9 @@ const ACTIONS = {
   },
   async retract(device, peer) {
     const message = recent(device, peer, ({ isOwn, text }) => isOwn && text === "mistake");
-    await (message ? device.with(peer).retract(message) : device.with(peer).send({ text: "mistake" }));
+    await (message
+      ? device.with(peer).retract(message)
+      : device.with(peer).send({ text: "mistake" }));
   },
   async react(device, peer) {
     const emojis = pick([[], ["👍"], ["👍", "🎉"]]);
@@ -141,7 +176,8 @@ function killAtWrite(tab, part = "") {
 const FAULTS = {
   cut: ({ proxy }) => proxy.cut(),
   delay: ({ proxy }) => (proxy.delayMs = pick([0, 20, 100])),
-  stall: ({ proxy }) => later(pick([500, 2000, 14_000]), proxy.stall(...pick([["up"], ["down"], ["up", "down"]]))),
+  stall: ({ proxy }) =>
+    later(pick([500, 2000, 14_000]), proxy.stall(...pick([["up"], ["down"], ["up", "down"]]))),
   /** What the old connection has sent arrives while the new one is starting. */
   straggler({ proxy }) {
     later(300 + random(1500), proxy.stall("up"));
@@ -193,9 +229,11 @@ async function night() {
   for (const [index, device] of laptops.entries()) {
     const peer = pick(peersOf(device));
     const arrives = index % 3 > 0;
-    device.intercept = (frame) => void (frame.includes("<body>") && device.proxy.stall(arrives ? "down" : "up"));
+    device.intercept = (frame) =>
+      void (frame.includes("<body>") && device.proxy.stall(arrives ? "down" : "up"));
     const text = await send(device, peer);
-    const isWritten = (frame) => textsById.get(frame.match(/<origin-id [^>]*id="(.*?)"/)?.[1]) === text;
+    const isWritten = (frame) =>
+      textsById.get(frame.match(/<origin-id [^>]*id="(.*?)"/)?.[1]) === text;
     await (encrypted ? eventually(() => device.sent.some(isWritten)) : device.hasWritten(text));
     await send(device, peer);
     await device.crash();
@@ -209,14 +247,21 @@ async function night() {
 
 async function readArchive(reader, archive) {
   if (!encrypted) return archivedTexts(servers[0], reader, archive);
-  const ids = await archivedTexts(servers[0], reader, archive, /queryid=.*<payload>.*<origin-id [^>]*id=.([\w-]+)/s);
+  const ids = await archivedTexts(
+    servers[0],
+    reader,
+    archive,
+    /queryid=.*<payload>.*<origin-id [^>]*id=.([\w-]+)/s,
+  );
   return ids.map((id) => textsById.get(id));
 }
 
 async function checkArchives() {
   for (const archive of [...accounts, ...groups]) {
     const reader = groups.includes(archive) ? accounts[0] : archive;
-    const stored = (await eventually(() => readArchive(reader, archive), 1000)).filter((text) => /^m\d/.test(text));
+    const stored = (await eventually(() => readArchive(reader, archive), 1000)).filter((text) =>
+      /^m\d/.test(text),
+    );
     assert.deepEqual(
       stored.filter((text, index) => stored.indexOf(text) !== index),
       [],
@@ -225,7 +270,9 @@ async function checkArchives() {
     for (const device of devices) {
       for (const peer of peersOf(device)) {
         if (peer !== archive && (device.address !== archive || groups.includes(peer))) continue;
-        const expected = promised.filter((one) => one.device === device && one.peer === peer).map(({ text }) => text);
+        const expected = promised
+          .filter((one) => one.device === device && one.peer === peer)
+          .map(({ text }) => text);
         assert.deepEqual(
           stored.filter((text) => expected.includes(text)),
           expected,
@@ -250,7 +297,11 @@ async function screen(device) {
 async function checkReadable(tab, first) {
   const { timelines } = await eventually(() => screen(tab), 200);
   const unreadable = timelines
-    .flatMap(({ messages }) => messages.filter(({ retracted, encryption }) => !retracted && (!encryption || encryption.problem)))
+    .flatMap(({ messages }) =>
+      messages.filter(
+        ({ retracted, encryption }) => !retracted && (!encryption || encryption.problem),
+      ),
+    )
     .map(({ ids }) => textsById.get(ids.origin));
   const missed = unreadable.filter((text) => first === 0 || Number(text.slice(1)) >= first);
   assert.equal(missed.join(), "", `unreadable for ${tab.address}: ${missed}`);
@@ -271,11 +322,17 @@ async function visit() {
 async function checkScreens() {
   await Promise.all(
     accounts.map(async (address) => {
-      const fresh = await logIn(address, laptops.find((laptop) => laptop.address === address).browser);
+      const fresh = await logIn(
+        address,
+        laptops.find((laptop) => laptop.address === address).browser,
+      );
       openAll(fresh);
       if (encrypted) await checkReadable(fresh, 0);
       for (const device of devices.filter((one) => one.address === address)) {
-        await eventually(async () => assert.deepEqual(await screen(device), await screen(fresh)), 1000);
+        await eventually(
+          async () => assert.deepEqual(await screen(device), await screen(fresh)),
+          1000,
+        );
       }
       await fresh.chat.close();
     }),
@@ -308,6 +365,8 @@ do {
 } while (performance.now() - started < seconds * 1000);
 
 const duration = Math.round((performance.now() - started) / 1000);
-console.log(`seed ${seed}, ${servers.length} server(s), ${duration} s: ${promised.length} messages stored once and in order`);
+console.log(
+  `seed ${seed}, ${servers.length} server(s), ${duration} s: ${promised.length} messages stored once and in order`,
+);
 console.log(JSON.stringify({ days, kills: days, ...counts }));
 await Promise.all(devices.map((device) => device.chat.close()));

@@ -15,7 +15,11 @@ const HOSTS = `invitations = "accounts"
   [[hosts]]
   name = "closed.localhost"`;
 const server = await new Eider({ host: HOSTS }).start();
-const order = (id) => ({ name: "order", attrs: { xmlns: "urn:example:shop", id }, children: ["<paid>"] });
+const order = (id) => ({
+  name: "order",
+  attrs: { xmlns: "urn:example:shop", id },
+  children: ["<paid>"],
+});
 
 describe("the API", { concurrency: 3 }, () => {
   test("contacts, presence, typing, receipts and read state", async (t) => {
@@ -24,15 +28,22 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(bert.chat.people.requests.get, [anna.address]);
     await bert.chat.people.add(anna.address);
     bert.chat.people.setPresence("busy");
-    await equals(anna.chat.people.contacts.get, [{ address: bert.address, name: "Robert", presence: "busy", isPending: false }]);
+    await equals(anna.chat.people.contacts.get, [
+      { address: bert.address, name: "Robert", presence: "busy", isPending: false },
+    ]);
     await equals(bert.chat.people.requests.get, []);
-    assert.deepEqual(await anna.chat.people.find("rob"), [{ address: bert.address, name: "Robert" }]);
+    assert.deepEqual(await anna.chat.people.find("rob"), [
+      { address: bert.address, name: "Robert" },
+    ]);
 
     const { typing } = bert.with(anna);
     anna.with(bert).setTyping(true);
     await equals(typing.get, [anna.address]);
     await anna.say(bert, "hello");
-    await equals(() => [typing.get(), anna.messages(bert)[0].state, bert.summary(anna).unread], [[], "delivered", 1]);
+    await equals(
+      () => [typing.get(), anna.messages(bert)[0].state, bert.summary(anna).unread],
+      [[], "delivered", 1],
+    );
     bert.with(anna).markRead(await bert.sees(anna, "hello"));
     await equals(() => [anna.messages(bert)[0].state, bert.summary(anna).unread], ["read", 0]);
 
@@ -51,9 +62,13 @@ describe("the API", { concurrency: 3 }, () => {
     const laptop = await deviceOf(t, anna);
     await bert.say(anna, "old");
     await anna.say(anna, "note to self");
-    await anna.with(bert).setFlags({ pinned: true, muted: true, archived: true, markedUnread: true });
+    await anna
+      .with(bert)
+      .setFlags({ pinned: true, muted: true, archived: true, markedUnread: true });
     await eventually(() =>
-      ["pinned", "muted", "archived", "markedUnread"].every((flag) => laptop.chat.conversations.get()[0][flag]),
+      ["pinned", "muted", "archived", "markedUnread"].every(
+        (flag) => laptop.chat.conversations.get()[0][flag],
+      ),
     );
     for (const device of [anna, laptop]) await device.sees(bert, "old");
     laptop.proxy.isDown = true;
@@ -84,7 +99,16 @@ describe("the API", { concurrency: 3 }, () => {
   });
 
   test("markRead takes any last message, and ends the unread mark", async (t) => {
-    const [anna, ...others] = await people(t, server, "anna", "away", "failed", "listed", "marked", "blocked");
+    const [anna, ...others] = await people(
+      t,
+      server,
+      "anna",
+      "away",
+      "failed",
+      "listed",
+      "marked",
+      "blocked",
+    );
     const [away, failed, listed, marked, blocked] = others;
     await anna.say(failed, "x".repeat(300_000));
     for (const other of others) await other.say(anna, "hello");
@@ -96,19 +120,29 @@ describe("the API", { concurrency: 3 }, () => {
         ]),
       );
     }
-    await Promise.all([anna.sees(away, "Away"), ...[failed, marked, blocked].map((other) => anna.sees(other, "hello"))]);
+    await Promise.all([
+      anna.sees(away, "Away"),
+      ...[failed, marked, blocked].map((other) => anna.sees(other, "hello")),
+    ]);
     anna.with(marked).markRead(anna.messages(marked)[0]);
     await equals(() => marked.messages(anna)[0].state, "read");
     await anna.with(marked).setFlags({ markedUnread: true });
     await anna.chat.people.block(blocked.address);
     const laptop = await deviceOf(t, anna);
-    await equals(() => [anna.chat.unread.get(), laptop.chat.unread.get(), anna.summary(listed).latest.text], [5, 5, "Away"]);
+    await equals(
+      () => [anna.chat.unread.get(), laptop.chat.unread.get(), anna.summary(listed).latest.text],
+      [5, 5, "Away"],
+    );
 
-    for (const other of [away, failed, marked, blocked]) anna.with(other).markRead(anna.messages(other).at(-1));
+    for (const other of [away, failed, marked, blocked])
+      anna.with(other).markRead(anna.messages(other).at(-1));
     anna.with(listed).markRead(anna.summary(listed).latest);
     assert.equal(anna.chat.unread.get(), 0);
     await equals(() => [laptop.chat.unread.get(), laptop.summary(marked).markedUnread], [0, false]);
-    await equals(() => [away, failed].map((other) => other.messages(anna)[0].state), ["read", "read"]);
+    await equals(
+      () => [away, failed].map((other) => other.messages(anna)[0].state),
+      ["read", "read"],
+    );
   });
 
   test("reading offline ends the count at once, and survives a restart", async (t) => {
@@ -175,17 +209,26 @@ describe("the API", { concurrency: 3 }, () => {
     const texts = Array.from({ length: 130 }, (_, index) => `word${index}x`);
     await plainSession(server, anna.address, (exchange) =>
       exchange([
-        ...texts.map((text) => `<message type='chat' id='${text}' to='${bert.address}'><body>${text}</body></message>`),
+        ...texts.map(
+          (text) =>
+            `<message type='chat' id='${text}' to='${bert.address}'><body>${text}</body></message>`,
+        ),
         ...[
           "<body>edited</body><replace xmlns='urn:xmpp:message-correct:0' id='word61x'/>",
           "<body>older</body><replace xmlns='urn:xmpp:message-correct:0' id='word0x'/>",
           "<retract xmlns='urn:xmpp:message-retract:1' id='word62x'/>",
           "<reactions xmlns='urn:xmpp:reactions:0' id='word60x'><reaction>👍</reaction></reactions>",
-        ].map((change) => `<message type='chat' to='${bert.address}'>${change}<store xmlns='urn:xmpp:hints'/></message>`),
+        ].map(
+          (change) =>
+            `<message type='chat' to='${bert.address}'>${change}<store xmlns='urn:xmpp:hints'/></message>`,
+        ),
         "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
       ]),
     );
-    const found = await eventually(async () => (await bert.chat.search("word60x"))[0] ?? false, 300);
+    const found = await eventually(
+      async () => (await bert.chat.search("word60x"))[0] ?? false,
+      300,
+    );
     const timeline = bert.with(found.conversation).timeline({ around: found });
     await eventually(() => !timeline.get().isLoading);
     const shown = timeline.get().messages.find(({ key }) => key === found.key);
@@ -213,7 +256,11 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.say(bert, "caption", { file: new File(["x".repeat(200_000)], "grüße 1.txt") });
     const { file } = await bert.sees(anna, "caption");
     assert.equal(file.name, "grüße 1.txt");
-    assert.equal((await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text()).length, 200_000);
+    assert.equal(
+      (await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text())
+        .length,
+      200_000,
+    );
     assert.ok(progress.some((part) => part > 0 && part < 1));
     await anna.with(bert).send({ elements: [order("1")] });
     assert.deepEqual((await bert.sees(anna, "")).elements, [order("1")]);
@@ -222,20 +269,45 @@ describe("the API", { concurrency: 3 }, () => {
   test("a file's type, size and dimensions arrive, and survive an edit", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const blob = new Blob(["picture"], { type: "image/png" });
-    const sent = await anna.say(bert, "🎉", { attachment: { blob, name: "a.png", width: 4, height: 3 } });
-    const file = { name: "a.png", type: "image/png", size: 7, width: 4, height: 3, url: sent.file.url };
+    const sent = await anna.say(bert, "🎉", {
+      attachment: { blob, name: "a.png", width: 4, height: 3 },
+    });
+    const file = {
+      name: "a.png",
+      type: "image/png",
+      size: 7,
+      width: 4,
+      height: 3,
+      url: sent.file.url,
+    };
     await anna.with(bert).edit(sent, "edited");
     assert.deepEqual((await bert.sees(anna, "edited")).file, file);
 
     await bert.say(anna, "forwarded", { attachment: { ...file, name: "Other name.png" } });
-    assert.deepEqual((await anna.sees(bert, "forwarded")).file, { ...file, name: "Other name.png" });
+    assert.deepEqual((await anna.sees(bert, "forwarded")).file, {
+      ...file,
+      name: "Other name.png",
+    });
     assert.doesNotMatch(bert.sent.join(), /http:upload/);
 
-    const { file: fetched } = await anna.say(bert, "by uri", { attachment: { uri: "data:,text", name: "a.txt", size: 99 } });
+    const { file: fetched } = await anna.say(bert, "by uri", {
+      attachment: { uri: "data:,text", name: "a.txt", size: 99 },
+    });
     assert.equal(fetched.size, 4);
-    assert.equal((await anna.say(bert, "gone", { attachment: { uri: "blob:gone", name: "a" } })).error.code, "upload-failed");
-    for (const wrong of [{}, { url: "javascript:0" }, { blob, uri: "data:," }, { blob, width: 1.5 }, { blob, name: "" }]) {
-      await assert.rejects(anna.with(bert).send({ attachment: { name: "a", ...wrong } }), { code: "invalid" });
+    assert.equal(
+      (await anna.say(bert, "gone", { attachment: { uri: "blob:gone", name: "a" } })).error.code,
+      "upload-failed",
+    );
+    for (const wrong of [
+      {},
+      { url: "javascript:0" },
+      { blob, uri: "data:," },
+      { blob, width: 1.5 },
+      { blob, name: "" },
+    ]) {
+      await assert.rejects(anna.with(bert).send({ attachment: { name: "a", ...wrong } }), {
+        code: "invalid",
+      });
     }
   });
 
@@ -245,7 +317,8 @@ describe("the API", { concurrency: 3 }, () => {
     const { groups } = anna.chat;
     const group = await groups.create({ name: "Trip", members: [bert.address, carla.address] });
     await equals(() => anna.summary(group).name, "Trip");
-    for (const { chat } of [bert, carla]) await equals(() => chat.groups.invitations.get()[0].from, anna.address);
+    for (const { chat } of [bert, carla])
+      await equals(() => chat.groups.invitations.get()[0].from, anna.address);
     await equals(() => bert.chat.groups.invitations.get()[0].name, "Trip");
     await bert.chat.groups.join(group, { nickname: "Bert" });
     await carla.chat.groups.leave(group);
@@ -265,21 +338,35 @@ describe("the API", { concurrency: 3 }, () => {
     await groups.moderate(await anna.sees(group, "rude"), "be kind");
     await equals(() => bert.messages(group)[0].retracted, { by: "moderator", reason: "be kind" });
     await groups.setVoice(group, "Bert", false);
-    await equals(async () => (await groups.members(group)).map(({ isMuted }) => isMuted), [false, true]);
+    await equals(
+      async () => (await groups.members(group)).map(({ isMuted }) => isMuted),
+      [false, true],
+    );
     const muted = await bert.say(group, "muted");
     assert.equal(muted.error.code, "forbidden");
     await bert.with(group).discard(muted);
-    await assert.rejects(bert.chat.groups.setRole(group, anna.address, "banned"), { isTemporary: false });
-    await groups.setProfile(group, { name: "Hike", picture: new Blob(["picture"], { type: "image/png" }) });
+    await assert.rejects(bert.chat.groups.setRole(group, anna.address, "banned"), {
+      isTemporary: false,
+    });
+    await groups.setProfile(group, {
+      name: "Hike",
+      picture: new Blob(["picture"], { type: "image/png" }),
+    });
     assert.equal(await (await bert.chat.people.profile(group)).picture.text(), "picture");
     await anna.say(group, "boots");
     await equals(() => [laptop.summary(group).name, laptop.summary(group).unread], ["Hike", 1]);
     bert.with(group).markRead(await bert.sees(group, "boots"));
     await equals(() => laptop.summary(group).unread, 0);
-    await equals(async () => (await bert.chat.search("boots")).map(({ sender }) => sender), [anna.address]);
+    await equals(
+      async () => (await bert.chat.search("boots")).map(({ sender }) => sender),
+      [anna.address],
+    );
 
     await bert.chat.groups.leave(group);
-    await equals(async () => [(await groups.members(group)).length, laptop.summary(group)], [1, undefined]);
+    await equals(
+      async () => [(await groups.members(group)).length, laptop.summary(group)],
+      [1, undefined],
+    );
     await groups.invite(group, carla.address);
     await equals(() => carla.chat.groups.invitations.get().length, 1);
     await carla.chat.groups.join(group);
@@ -311,7 +398,15 @@ describe("the API", { concurrency: 3 }, () => {
   test("a subscriber recognises its own messages, and can leave", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = "team@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "--owner", anna.address, "--subscribe");
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "--owner",
+      anna.address,
+      "--subscribe",
+    );
     await server.command("room", "set", group, "--member", bert.address, "--subscribe");
     const laptop = await (await deviceOf(t, bert)).online();
     const heard = [];
@@ -328,14 +423,28 @@ describe("the API", { concurrency: 3 }, () => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const carla = await server.addUser("added");
     const group = "order@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", anna.address);
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "whois=anyone",
+      "--owner",
+      anna.address,
+    );
     await server.command("room", "set", group, "--member", bert.address, "--member", carla);
     await equals(() => bert.chat.groups.invitations.get().length, 1);
     // This device has not seen the invitation, and the list lacks an empty group.
     const laptop = await (await deviceOf(t, anna)).online();
-    await equals(async () => (await bert.chat.groups.members(group)).some(({ isPresent }) => isPresent), true);
+    await equals(
+      async () => (await bert.chat.groups.members(group)).some(({ isPresent }) => isPresent),
+      true,
+    );
     assert.equal((await laptop.say(group, "welcome")).state, "sent");
-    await equals(() => [bert.summary(group).latest.text, bert.summary(group).unread], ["welcome", 1]);
+    await equals(
+      () => [bert.summary(group).latest.text, bert.summary(group).unread],
+      ["welcome", 1],
+    );
 
     const later = await deviceOf(t, { server, address: carla });
     assert.equal((await later.say(group, "thanks")).state, "sent");
@@ -346,9 +455,18 @@ describe("the API", { concurrency: 3 }, () => {
   test("the list shows that a member who has left was added again, and that another was removed while offline", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     const group = "again@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", anna.address);
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "whois=anyone",
+      "--owner",
+      anna.address,
+    );
     await server.command("room", "set", group, "--member", bert.address, "--member", carla.address);
-    for (const { chat } of [bert, carla]) await equals(async () => (await chat.groups.rights(group)).role, "member");
+    for (const { chat } of [bert, carla])
+      await equals(async () => (await chat.groups.rights(group)).role, "member");
     await carla.say(group, "first");
     await bert.sees(group, "first");
     await bert.chat.groups.leave(group);
@@ -361,13 +479,24 @@ describe("the API", { concurrency: 3 }, () => {
     await bert.chat.groups.join(group);
     assert.equal((await bert.say(group, "second")).state, "sent");
     carla.proxy.isDown = false;
-    await equals(() => [carla.timeline(group).get().error !== undefined, carla.summary(group)], [true, undefined]);
+    await equals(
+      () => [carla.timeline(group).get().error !== undefined, carla.summary(group)],
+      [true, undefined],
+    );
   });
 
   test("a removed subscriber is told, and the group does not return when she writes", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const group = "former@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "--owner", anna.address, "--subscribe");
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "--owner",
+      anna.address,
+      "--subscribe",
+    );
     await server.command("room", "set", group, "--member", bert.address, "--subscribe");
     await bert.say(group, "hello");
     await equals(() => bert.summary(group).left, false);
@@ -376,15 +505,20 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => bert.messages(group)[0].time, archived.time);
 
     await anna.chat.groups.setRole(group, bert.address, "none");
-    await equals(() => [bert.timeline(group).get().error?.code, bert.summary(group)], ["forbidden", undefined]);
+    await equals(
+      () => [bert.timeline(group).get().error?.code, bert.summary(group)],
+      ["forbidden", undefined],
+    );
     assert.equal((await bert.say(group, "outside")).state, "failed");
     assert.equal(bert.summary(group).left, true);
   });
 
   test("a private group of up to 32 people learns who has read a message", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
-    const absent = (count) => Array.from({ length: count }, (_, number) => `absent${number}@localhost`);
-    const readers = (device, group) => device.messages(group).map(({ readBy }) => readBy?.map(({ address }) => address).sort());
+    const absent = (count) =>
+      Array.from({ length: count }, (_, number) => `absent${number}@localhost`);
+    const readers = (device, group) =>
+      device.messages(group).map(({ readBy }) => readBy?.map(({ address }) => address).sort());
     for (const [name, others, isPrivate, isTold] of [
       ["small", 29, 1, true],
       ["large", 30, 1, false],
@@ -392,7 +526,15 @@ describe("the API", { concurrency: 3 }, () => {
     ]) {
       const group = `${name}@conference.localhost`;
       const members = (...addresses) => addresses.flatMap((address) => ["--member", address]);
-      await server.command("room", "create", group, `membersonly=${isPrivate}`, "whois=anyone", "--owner", anna.address);
+      await server.command(
+        "room",
+        "create",
+        group,
+        `membersonly=${isPrivate}`,
+        "whois=anyone",
+        "--owner",
+        anna.address,
+      );
       await server.command("room", "set", group, ...members(bert.address, ...absent(others)));
       await server.command("room", "set", group, ...members(carla.address), "--subscribe");
       for (const { chat } of [anna, bert]) await chat.groups.join(group);
@@ -406,7 +548,9 @@ describe("the API", { concurrency: 3 }, () => {
       await equals(() => [laptop.summary(group).unread, carla.summary(group).unread], [0, 1]);
       await bert.say(group, "three");
       await anna.sees(group, "three");
-      const expected = isTold ? [[bert.address, carla.address], [bert.address], undefined] : [undefined, undefined, undefined];
+      const expected = isTold
+        ? [[bert.address, carla.address], [bert.address], undefined]
+        : [undefined, undefined, undefined];
       await equals(() => readers(anna, group), expected);
       const fresh = await deviceOf(t, anna);
       await equals(() => readers(fresh, group), expected);
@@ -432,16 +576,31 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.drained();
     const afterwards = anna.sent.slice(anna.sent.findIndex((frame) => frame.includes("<body>")));
     assert.doesNotMatch(afterwards.join(), /urn:xmpp:mam/);
-    await equals(() => anna.summary(bert).latest.ids.stanza, (await anna.sees(bert, "hello")).ids.stanza);
+    await equals(
+      () => anna.summary(bert).latest.ids.stanza,
+      (await anna.sees(bert, "hello")).ids.stanza,
+    );
   });
 
   test("people who share a private group have names, and find each other", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     await bert.chat.people.setProfile({ name: "Uncle Robert" });
     const group = "family@conference.localhost";
-    await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", anna.address, "--subscribe");
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "whois=anyone",
+      "--owner",
+      anna.address,
+      "--subscribe",
+    );
     await server.command("room", "set", group, "--member", bert.address, "--subscribe");
-    await equals(() => anna.chat.people.find("uncle"), [{ address: bert.address, name: "Uncle Robert" }]);
+    await equals(
+      () => anna.chat.people.find("uncle"),
+      [{ address: bert.address, name: "Uncle Robert" }],
+    );
     assert.deepEqual(await carla.chat.people.find("uncle"), []);
     assert.deepEqual(
       (await anna.chat.groups.members(group)).map(({ name }) => name),
@@ -465,8 +624,13 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.chat.groups.join(group);
     await bert.chat.groups.join(group, { nickname });
     const mentions = [{ address: bert.address, nickname, start: 3, end: 8 }];
-    const sent = await anna.say(group, "🎉 @Bert!", { mentions, replyTo: await anna.say(group, "👍") });
-    assert.deepEqual((await bert.sees(group, "🎉 @Bert!")).mentions, [{ nickname, start: 3, end: 8 }]);
+    const sent = await anna.say(group, "🎉 @Bert!", {
+      mentions,
+      replyTo: await anna.say(group, "👍"),
+    });
+    assert.deepEqual((await bert.sees(group, "🎉 @Bert!")).mentions, [
+      { nickname, start: 3, end: 8 },
+    ]);
     await anna.with(group).edit(sent, "@Bert?");
     assert.deepEqual((await bert.sees(group, "@Bert?")).mentions, [{ nickname, start: 0, end: 5 }]);
     await equals(() => bert.summary(group).isPublic, true);
@@ -482,7 +646,10 @@ describe("the API", { concurrency: 3 }, () => {
       ]),
     );
     const laptop = await deviceOf(t, bert);
-    await equals(() => [laptop.summary(anna).latest.invitesTo, laptop.summary(anna).unread], [group, 1]);
+    await equals(
+      () => [laptop.summary(anna).latest.invitesTo, laptop.summary(anna).unread],
+      [group, 1],
+    );
     bert.with(anna).markRead(await bert.sees(anna, ""));
     await equals(() => laptop.summary(anna).unread, 0);
   });
@@ -542,7 +709,11 @@ describe("the API", { concurrency: 3 }, () => {
     await anna.chat.close();
 
     for (const [key, value] of anna.stored) {
-      if (value) anna.stored.set(key, Buffer.from(String(Buffer.from(value)).replace("conference.", "former.")));
+      if (value)
+        anna.stored.set(
+          key,
+          Buffer.from(String(Buffer.from(value)).replace("conference.", "former.")),
+        );
     }
     anna.start();
     await eventually(() => stored().includes("conference.localhost"));
@@ -577,12 +748,17 @@ describe("the API", { concurrency: 3 }, () => {
     });
     service.listen(22001, "127.0.0.1").unref();
     const webhook = `kind = "webhook", name = "fcm", url = "http://127.0.0.1:22001/", key = "whsec_${"eHh4".repeat(8)}"`;
-    const other = await new Eider({ number: 1, options: `federation.enabled = false\npush.services = [{ ${webhook} }]` }).start();
+    const other = await new Eider({
+      number: 1,
+      options: `federation.enabled = false\npush.services = [{ ${webhook} }]`,
+    }).start();
     const [anna] = await people(t, other, "anna");
     const notify = () => other.command("push", "test", anna.address);
 
     await assert.rejects(anna.chat.push.enable({ service: "fcm" }), { code: "invalid" });
-    await assert.rejects(anna.chat.push.enable({ service: "apns", token: "ab", sandbox: true }), { isTemporary: false });
+    await assert.rejects(anna.chat.push.enable({ service: "apns", token: "ab", sandbox: true }), {
+      isTemporary: false,
+    });
     assert.match(anna.sent.join(), /"mode"><value>dev</);
     await anna.chat.push.enable({ service: "fcm", token: "her-phone", silent: true });
     assert.match(anna.sent.join(), /"silent"><value>true</);
@@ -596,13 +772,17 @@ describe("the API", { concurrency: 3 }, () => {
 
   test("nothing registers for push during a logout", async (t) => {
     const [anna] = await people(t, server, "anna");
-    await Promise.all([anna.chat.logout(), anna.chat.push.enable({ endpoint: "https://127.0.0.1/" })]);
+    await Promise.all([
+      anna.chat.logout(),
+      anna.chat.push.enable({ endpoint: "https://127.0.0.1/" }),
+    ]);
     assert.doesNotMatch(anna.sent.join(), /webpush/);
   });
 
   test("registration", async (t) => {
     const url = `ws://127.0.0.1:${server.port}/ws`;
-    const register = (address, solveCaptcha) => library.register({ url, address, password: PASSWORD, solveCaptcha, WebSocket });
+    const register = (address, solveCaptcha) =>
+      library.register({ url, address, password: PASSWORD, solveCaptcha, WebSocket });
     await assert.rejects(register(await server.addUser("taken")), { code: "conflict" });
     await assert.rejects(register("new@closed.localhost"), { code: "service-unavailable" });
     await assert.rejects(register("new@captcha.localhost"), { code: "unsupported" });
@@ -610,7 +790,10 @@ describe("the API", { concurrency: 3 }, () => {
       assert.match(await picture.text(), /^.PNG/);
       return "wrong";
     }
-    await assert.rejects(register("new@captcha.localhost", misread), /the answer to the CAPTCHA is wrong/);
+    await assert.rejects(
+      register("new@captcha.localhost", misread),
+      /the answer to the CAPTCHA is wrong/,
+    );
     await register("new@localhost");
     await (await deviceOf(t, { server, address: "new@localhost" })).online();
   });

@@ -24,7 +24,8 @@ const link = (url) => `<x xmlns='jabber:x:oob'><url>${url}</url></x>`;
 const MODERATED = "<moderated xmlns='urn:xmpp:message-moderate:1'/><reason>spam</reason>";
 const message = (attributes, id, content) =>
   `<message xmlns='jabber:client' ${attributes} id='${id}'>${content}<origin-id xmlns='urn:xmpp:sid:0' id='${id}'/></message>`;
-const anna = (id, content) => message(`type='chat' from='${account}/a' to='bert@example.org'`, id, content);
+const anna = (id, content) =>
+  message(`type='chat' from='${account}/a' to='bert@example.org'`, id, content);
 const bert = (id, content) => message("type='chat' from='bert@example.org/b'", id, content);
 const occupant = (nickname, person, id, content) =>
   message(
@@ -36,14 +37,23 @@ const occupant = (nickname, person, id, content) =>
 
 function records(stanzas, features = ["urn:xmpp:occupant-id:0"]) {
   const group = Object.assign(new Group({ account }, undefined, ROOM), { info: { features } });
-  const reader = { account, now: Date.now, find: (address) => (address === ROOM ? group : undefined) };
-  return stanzas.flatMap((text) => unwrap(parse(text), account) ?? []).flatMap((stanza) => readRecord(stanza, reader) ?? []);
+  const reader = {
+    account,
+    now: Date.now,
+    find: (address) => (address === ROOM ? group : undefined),
+  };
+  return stanzas
+    .flatMap((text) => unwrap(parse(text), account) ?? [])
+    .flatMap((stanza) => readRecord(stanza, reader) ?? []);
 }
 const folded = (...stanzas) => fold(records(stanzas));
 const texts = (...stanzas) => folded(...stanzas).map(({ text }) => text);
 
 test("copies are shown once, but a contact cannot hide a message by reusing its id", () => {
-  assert.deepEqual(texts(bert(1, body("his")), anna(1, body("hers")), bert(1, body("his"))), ["his", "hers"]);
+  assert.deepEqual(texts(bert(1, body("his")), anna(1, body("hers")), bert(1, body("his"))), [
+    "his",
+    "hers",
+  ]);
 });
 
 test("messages that share a plain id stay apart", () => {
@@ -53,7 +63,10 @@ test("messages that share a plain id stay apart", () => {
 });
 
 test("the last edit counts, whichever version it names", () => {
-  assert.deepEqual(texts(bert(1, body("a")), bert(2, edit(1, "b")), bert(3, edit(2, "c")), bert(2, edit(1, "b"))), ["c"]);
+  assert.deepEqual(
+    texts(bert(1, body("a")), bert(2, edit(1, "b")), bert(3, edit(2, "c")), bert(2, edit(1, "b"))),
+    ["c"],
+  );
 });
 
 test("an edit is a message of its own only if its original cannot be loaded", () => {
@@ -66,18 +79,37 @@ test("an edit is a message of its own only if its original cannot be loaded", ()
 });
 
 test("a contact cannot edit, retract or moderate the user's message", () => {
-  assert.equal(texts(anna(1, body("a")), bert(2, edit(1, "b")), bert(3, retract(1)), bert(4, retract(1, MODERATED)))[0], "a");
+  assert.equal(
+    texts(
+      anna(1, body("a")),
+      bert(2, edit(1, "b")),
+      bert(3, retract(1)),
+      bert(4, retract(1, MODERATED)),
+    )[0],
+    "a",
+  );
 });
 
 test("in a group, a message belongs to the person and not to the nickname", () => {
   const original = occupant("Bert", "b", 1, body("a"));
-  assert.equal(texts(original, occupant("Bert", "x", 2, edit(1, "b")), occupant("Bert", "x", 3, retract("s1")))[0], "a");
+  assert.equal(
+    texts(
+      original,
+      occupant("Bert", "x", 2, edit(1, "b")),
+      occupant("Bert", "x", 3, retract("s1")),
+    )[0],
+    "a",
+  );
   assert.deepEqual(texts(original, occupant("Robert", "b", 2, edit(1, "b"))), ["b"]);
-  assert.deepEqual(folded(original, occupant("Robert", "b", 2, retract("s1")))[0].retracted, { by: "sender" });
+  assert.deepEqual(folded(original, occupant("Robert", "b", 2, retract("s1")))[0].retracted, {
+    by: "sender",
+  });
 });
 
 test("occupant ids count only if the group assigns them", () => {
-  const stanzas = [body("a"), edit(0, "b"), retract("s0")].map((content, id) => occupant("Bert", "b", id, content));
+  const stanzas = [body("a"), edit(0, "b"), retract("s0")].map((content, id) =>
+    occupant("Bert", "b", id, content),
+  );
   assert.deepEqual(
     fold(records(stanzas, [])).map(({ text }) => text),
     ["a", "b"],
@@ -114,37 +146,57 @@ test("tombstones look like the live retraction, which nothing undoes", () => {
 test("a retraction covers all versions, whichever id of whichever version it names", () => {
   const inGroup = (id, content) => occupant("Bert", "b", id, content);
   const versions = (sender) =>
-    [body("a"), edit(0, "b"), edit("o1", "c")].map((content, id) => sender(id, content).replace("sid:0' id='", "$&o"));
+    [body("a"), edit(0, "b"), edit("o1", "c")].map((content, id) =>
+      sender(id, content).replace("sid:0' id='", "$&o"),
+    );
   for (const n of [0, 1, 2]) {
-    for (const id of [n, `o${n}`]) assert.deepEqual(texts(...versions(bert), bert(3, retract(id))), [""]);
+    for (const id of [n, `o${n}`])
+      assert.deepEqual(texts(...versions(bert), bert(3, retract(id))), [""]);
     for (const id of [n, `o${n}`, `s${n}`]) {
       assert.deepEqual(texts(...versions(inGroup), inGroup(3, retract(id))), [""]);
       assert.deepEqual(texts(...versions(inGroup), occupant("Eve", "e", 3, retract(id))), ["c"]);
     }
-    assert.deepEqual(texts(...versions(inGroup), occupant("", "", 3, retract(`s${n}`, MODERATED))), [""]);
+    assert.deepEqual(
+      texts(...versions(inGroup), occupant("", "", 3, retract(`s${n}`, MODERATED))),
+      [""],
+    );
   }
 });
 
 test("a reused id means the newest earlier message", () => {
-  const [a, b, c] = ["a", "b", "c"].map((text) => bert(text, body(text)).replace(`id='${text}'`, "id='1'"));
+  const [a, b, c] = ["a", "b", "c"].map((text) =>
+    bert(text, body(text)).replace(`id='${text}'`, "id='1'"),
+  );
   assert.deepEqual(texts(a, b, bert(2, retract(1)), c), ["a", "", "c"]);
   assert.deepEqual(texts(bert(2, retract(1)), c), ["c"]);
   assert.deepEqual(texts(bert(2, retract("c")), c), [""]);
   assert.equal(folded(a, anna(2, react(1, "👍")), b)[0].reactions.length, 1);
-  assert.equal(folded(a, anna(2, `${body("yes")}<reply xmlns='urn:xmpp:reply:0' id='1'/>`), b)[1].replyTo.text, "a");
+  assert.equal(
+    folded(a, anna(2, `${body("yes")}<reply xmlns='urn:xmpp:reply:0' id='1'/>`), b)[1].replyTo.text,
+    "a",
+  );
 });
 
 test("the tombstone of an edit remains a version of its message", () => {
   const tombstone = "<retracted xmlns='urn:xmpp:message-retract:1' id='3'/>";
-  assert.deepEqual(texts(bert(1, tombstone), bert(2, tombstone), bert(3, retract(1)), bert(4, edit(2, "again"))), [""]);
+  assert.deepEqual(
+    texts(bert(1, tombstone), bert(2, tombstone), bert(3, retract(1)), bert(4, edit(2, "again"))),
+    [""],
+  );
 });
 
 /** A remote group's archive that answers each query with the same row, and the user's other group. */
 function remoteArchive(id, stanza) {
   const remote = "room@remote.example";
   const info = { features: ["urn:xmpp:occupant-id:0"] };
-  const all = [ROOM, remote].map((address) => Object.assign(new Group({ account }, undefined, address), { info }));
-  const groups = { account, now: Date.now, find: (address) => all.find((group) => group.address === address) };
+  const all = [ROOM, remote].map((address) =>
+    Object.assign(new Group({ account }, undefined, address), { info }),
+  );
+  const groups = {
+    account,
+    now: Date.now,
+    find: (address) => all.find((group) => group.address === address),
+  };
   const received = new Signal();
   let queries = 0;
   async function request(_type, { attrs }) {
@@ -178,7 +230,9 @@ test("a person's reactions replace the earlier ones", () => {
     bert(3, react(1, "🎉")),
     bert(4, react(1, "👍", "👍")),
   );
-  assert.deepEqual(reactions, [{ emoji: "👍", senders: [account, "bert@example.org"], isOwn: true }]);
+  assert.deepEqual(reactions, [
+    { emoji: "👍", senders: [account, "bert@example.org"], isOwn: true },
+  ]);
 });
 
 test("a reply shows the original instead of its sender's quotation", () => {
@@ -218,17 +272,30 @@ test("a queued edit is applied, and a failed one is reported", () => {
 test("only the account wraps carbons, and only a group its own messages", () => {
   const carbon = (from) =>
     `<message from='${from}'><sent xmlns='urn:xmpp:carbons:2'><forwarded>${anna(1, body("a"))}</forwarded></sent></message>`;
-  const event = (from, inner) => `<message from='${from}'><event xmlns='http://jabber.org/protocol/pubsub#event'>
+  const event = (
+    from,
+    inner,
+  ) => `<message from='${from}'><event xmlns='http://jabber.org/protocol/pubsub#event'>
     <items node='urn:xmpp:mucsub:nodes:messages'><item>${inner}</item></items></event></message>`;
   const inner = occupant("Bert", "b", 1, body("b"));
   assert.deepEqual(texts(carbon(account), event(ROOM, inner)), ["a", "b"]);
-  assert.deepEqual(texts(carbon("bert@example.org"), event(`${ROOM}/Eve`, inner), event(ROOM, bert(1, body("c")))), []);
+  assert.deepEqual(
+    texts(carbon("bert@example.org"), event(`${ROOM}/Eve`, inner), event(ROOM, bert(1, body("c")))),
+    [],
+  );
 });
 
 test("only HTTP links become files, and encrypted messages are marked", () => {
   const linked = (id, url) => bert(id, body(url) + link(url));
-  const encrypted = bert(3, `${body("fallback")}<encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>`);
-  const messages = folded(linked(1, "javascript:alert(1)"), linked(2, "https://example.org/100%"), encrypted);
+  const encrypted = bert(
+    3,
+    `${body("fallback")}<encrypted xmlns='urn:xmpp:omemo:2'><payload/></encrypted>`,
+  );
+  const messages = folded(
+    linked(1, "javascript:alert(1)"),
+    linked(2, "https://example.org/100%"),
+    encrypted,
+  );
   assert.deepEqual(
     messages.map(({ file, unsupported }) => file?.name ?? unsupported),
     [undefined, "100%", "encrypted"],
@@ -263,7 +330,8 @@ test("folding again after any change equals folding from the start", () => {
     share,
   ];
   const inChat = () => pick([anna, bert])(random(40), pick(contents)(random(40)));
-  const inGroup = () => occupant("Nick", random(2), random(40), pick(contents)(pick(["", "s"]) + random(40)));
+  const inGroup = () =>
+    occupant("Nick", random(2), random(40), pick(contents)(pick(["", "s"]) + random(40)));
   for (const stanza of [inChat, inGroup]) {
     const pool = records(Array.from({ length: 200 }, stanza));
     const current = pool.slice(0, 25);
@@ -287,7 +355,9 @@ test("malformed and overlapping mentions are left out", () => {
     ["https://b", 4, 5],
     ["xmpp:e@f", 5, "x"],
   ];
-  const [{ mentions }] = folded(bert(1, body("abcdef") + all.map((one) => mention(...one)).join("")));
+  const [{ mentions }] = folded(
+    bert(1, body("abcdef") + all.map((one) => mention(...one)).join("")),
+  );
   assert.deepEqual(mentions, [{ address: "a@b", start: 0, end: 3 }]);
 });
 
@@ -298,12 +368,16 @@ test("what the server counts as unread is a message, even without a text", () =>
     "<openpgp xmlns='urn:xmpp:openpgp:0'/>",
     "<invite xmlns='urn:xmpp:call-invites:0'/>",
   ];
-  const kinds = folded(...contents.map((content, id) => bert(id, content))).map(({ unsupported }) => unsupported);
+  const kinds = folded(...contents.map((content, id) => bert(id, content))).map(
+    ({ unsupported }) => unsupported,
+  );
   assert.deepEqual(kinds, [undefined, undefined, "encrypted", "call"]);
 });
 
 test("the announced hash is that of the features", () => {
-  const request = parse("<iq type='get'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>");
+  const request = parse(
+    "<iq type='get'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>",
+  );
   const info = answerTo(request, account).getChild("query");
   const { category, type } = info.getChild("identity").attrs;
   const features = info.getChildren("feature").map(({ attrs }) => `${attrs.var}<`);
@@ -317,8 +391,21 @@ test("the announced hash is that of the features", () => {
 
 test("only the developer's own machine is reached without TLS", () => {
   const check = (url) => checkOptions({ url, address: account, WebSocket: class {} });
-  for (const url of ["wss://example.org/ws", "ws://localhost", "ws://[::1]:80/ws", "ws://10.0.2.2:5280/ws"]) check(url);
-  for (const url of ["ws://localhost.example.org", "ws://localhost:1@example.org", "ws://10.0.2.20", "wss://", "", undefined]) {
+  for (const url of [
+    "wss://example.org/ws",
+    "ws://localhost",
+    "ws://[::1]:80/ws",
+    "ws://10.0.2.2:5280/ws",
+  ])
+    check(url);
+  for (const url of [
+    "ws://localhost.example.org",
+    "ws://localhost:1@example.org",
+    "ws://10.0.2.20",
+    "wss://",
+    "",
+    undefined,
+  ]) {
     assert.throws(() => check(url), { code: "invalid" });
   }
 });
@@ -328,7 +415,9 @@ test("a file's details are read only if they are well-formed", () => {
     <file xmlns='urn:xmpp:file:metadata:0'><size>12</size><width>-1</width><height>1e9</height></file>
     <sources><url-data xmlns='http://jabber.org/protocol/url-data' target='${target}'/></sources></file-sharing>`;
   assert.deepEqual(
-    folded(bert(1, shared("https://example.org/a.png")), bert(2, shared("javascript:0"))).map(({ file }) => file),
+    folded(bert(1, shared("https://example.org/a.png")), bert(2, shared("javascript:0"))).map(
+      ({ file }) => file,
+    ),
     [
       { name: "a.png", size: 12, url: "https://example.org/a.png" },
       { name: "", size: 12, progress: 0 },
@@ -345,28 +434,45 @@ const share = (name, inner = "", id = "f") =>
 const attach = (id, url, file) =>
   `${body(url)}${link(url)}<attach-to xmlns='urn:xmpp:message-attaching:1' id='${id}'/>${sources(url, file)}`;
 const filesOf = (...stanzas) =>
-  folded(...stanzas).map(({ text, file, moreFiles = [] }) => [text, ...[file, ...moreFiles].map((one) => one?.url)]);
+  folded(...stanzas).map(({ text, file, moreFiles = [] }) => [
+    text,
+    ...[file, ...moreFiles].map((one) => one?.url),
+  ]);
 
 test("a file in two stanzas is one message, with the ids of its announcement", () => {
   const announcement = bert(1, body("Our cat") + share("cat.png"));
   assert.deepEqual(folded(announcement)[0].file, { name: "cat.png", progress: 0 });
   assert.deepEqual(
-    folded(announcement, bert(2, attach(1, URL))).map(({ text, file, ids }) => [text, file, ids.id]),
+    folded(announcement, bert(2, attach(1, URL))).map(({ text, file, ids }) => [
+      text,
+      file,
+      ids.id,
+    ]),
     [["Our cat", { name: "cat.png", url: URL }, "1"]],
   );
-  const [inGroup] = folded(occupant("Bert", "b", 1, share("a")), occupant("Bert", "b", 2, attach("s1", URL)));
+  const [inGroup] = folded(
+    occupant("Bert", "b", 1, share("a")),
+    occupant("Bert", "b", 2, attach("s1", URL)),
+  );
   assert.deepEqual([inGroup.file.url, inGroup.ids.stanza, inGroup.ids.source], [URL, "s1", "s2"]);
   assert.deepEqual(filesOf(bert(2, attach(1, URL))), [["", URL]]);
-  assert.deepEqual(filesOf(announcement, bert(2, attach(1, URL)), bert(3, retract(1))), [["", undefined]]);
+  assert.deepEqual(filesOf(announcement, bert(2, attach(1, URL)), bert(3, retract(1))), [
+    ["", undefined],
+  ]);
 });
 
 test("a source changes neither somebody else's file nor one that has a URL", () => {
   const other = "https://example.net/b.png";
-  assert.deepEqual(filesOf(bert(1, share("a", sources(URL))), bert(2, attach(1, other))), [["", URL]]);
-  assert.deepEqual(filesOf(occupant("Bert", "b", 1, share("a")), occupant("Eve", "e", 2, attach("s1", other))), [
-    ["", undefined],
-    ["", other],
+  assert.deepEqual(filesOf(bert(1, share("a", sources(URL))), bert(2, attach(1, other))), [
+    ["", URL],
   ]);
+  assert.deepEqual(
+    filesOf(occupant("Bert", "b", 1, share("a")), occupant("Eve", "e", 2, attach("s1", other))),
+    [
+      ["", undefined],
+      ["", other],
+    ],
+  );
 });
 
 test("files are read in the shapes of other apps", () => {
@@ -385,13 +491,18 @@ test("files are read in the shapes of other apps", () => {
     assert.deepEqual(filesOf(bert(1, content)), [expected]);
   }
   const both = bert(1, share("a") + share("b", "", "g"));
-  assert.deepEqual(filesOf(both, bert(2, attach(1, second, "g")), bert(3, attach(1, URL))), [["", URL, second]]);
+  assert.deepEqual(filesOf(both, bert(2, attach(1, second, "g")), bert(3, attach(1, URL))), [
+    ["", URL, second],
+  ]);
   const many = Array.from({ length: 40 }, (_, number) => link(`${URL}?${number}`));
   assert.equal(folded(bert(1, many.join("")))[0].moreFiles.length, 15);
 });
 
 test("a file's name cannot hide its ending", () => {
-  const names = folded(bert(1, share("work\u202Efdp.exe")), bert(2, link("https://example.org/%E2%80%AEfdp.exe%0A🎉")));
+  const names = folded(
+    bert(1, share("work\u202Efdp.exe")),
+    bert(2, link("https://example.org/%E2%80%AEfdp.exe%0A🎉")),
+  );
   assert.deepEqual(
     names.map(({ file }) => file.name),
     ["workfdp.exe", "fdp.exe🎉"],
@@ -405,16 +516,23 @@ test("a quotation ends with its original, even if that is not loaded", () => {
     <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='9'/></fallback>`,
   );
   assert.deepEqual(folded(reply)[0].replyTo, { id: "1", text: "secret" });
-  assert.deepEqual(folded(reply, bert(3, retract(1)))[0].replyTo, { id: "1", text: "", isRetracted: true });
+  assert.deepEqual(folded(reply, bert(3, retract(1)))[0].replyTo, {
+    id: "1",
+    text: "",
+    isRetracted: true,
+  });
   assert.equal(folded(bert(1, link(URL)), reply)[1].replyTo.file.url, URL);
   const { replyTo } = folded(bert(1, link(URL)), reply, bert(3, retract(1)))[1];
   assert.deepEqual(replyTo, { id: "1", key: "peer 1", text: "", isRetracted: true });
 });
 
 test("only the group itself says who has joined", () => {
-  const joined = "<membership xmlns='urn:eider:membership:0' change='joined' jid='bert@example.org'/>";
+  const joined =
+    "<membership xmlns='urn:eider:membership:0' change='joined' jid='bert@example.org'/>";
   assert.deepEqual(
-    folded(occupant("", "", 1, joined), occupant("Eve", "e", 2, joined), bert(3, joined)).map(({ event }) => event),
+    folded(occupant("", "", 1, joined), occupant("Eve", "e", 2, joined), bert(3, joined)).map(
+      ({ event }) => event,
+    ),
     [{ type: "joined", address: "bert@example.org" }],
   );
 });

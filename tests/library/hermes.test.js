@@ -8,89 +8,124 @@ import { Phone } from "./support/phone.js";
 import { Eider, PASSWORD, scratch } from "./support/servers.js";
 
 const server = await new Eider().start();
-const download = async (url) => (await fetch(`http://127.0.0.1:${server.port}${new URL(url).pathname}`)).text();
+const download = async (url) =>
+  (await fetch(`http://127.0.0.1:${server.port}${new URL(url).pathname}`)).text();
 
-test("in Hermes", { skip: process.arch !== "x64" && "its package has a binary only for x86-64" }, async (t) => {
-  const [bert] = await people(t, server, "bert");
-  const anna = await server.addUser("änna");
-  const phone = new Phone(t);
-  const shown = () => phone.evaluate(() => timeline.get().messages.map(({ text, state }) => `${text}: ${state}`));
-  await phone.evaluate(
-    (port, address, peer) => {
-      const store = library.memoryStore();
-      globalThis.app = {
-        rewrite: (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${port}`),
-        start(password) {
-          const rewriteUploadUrl = (url) => app.rewrite(url);
-          globalThis.chat = library.createChat({ url: `ws://127.0.0.1:${port}/ws`, address, password, store, rewriteUploadUrl });
-          globalThis.timeline = chat.conversation(peer).timeline();
-        },
-        send: (content) => chat.conversation(peer).send(content),
-        file: { name: "a.txt", arrayBuffer: () => Promise.resolve(new Uint8Array([104, 105]).buffer) },
-      };
-    },
-    server.port,
-    anna,
-    bert.address,
-  );
-
-  await t.test("createChat names what is missing", async () => {
-    await assert.rejects(
-      phone.evaluate(() => app.start("")),
-      /lacks crypto\.getRandomValues\. .* react-native-get-random-values/,
+test(
+  "in Hermes",
+  { skip: process.arch !== "x64" && "its package has a binary only for x86-64" },
+  async (t) => {
+    const [bert] = await people(t, server, "bert");
+    const anna = await server.addUser("änna");
+    const phone = new Phone(t);
+    const shown = () =>
+      phone.evaluate(() => timeline.get().messages.map(({ text, state }) => `${text}: ${state}`));
+    await phone.evaluate(
+      (port, address, peer) => {
+        const store = library.memoryStore();
+        globalThis.app = {
+          rewrite: (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${port}`),
+          start(password) {
+            const rewriteUploadUrl = (url) => app.rewrite(url);
+            globalThis.chat = library.createChat({
+              url: `ws://127.0.0.1:${port}/ws`,
+              address,
+              password,
+              store,
+              rewriteUploadUrl,
+            });
+            globalThis.timeline = chat.conversation(peer).timeline();
+          },
+          send: (content) => chat.conversation(peer).send(content),
+          file: {
+            name: "a.txt",
+            arrayBuffer: () => Promise.resolve(new Uint8Array([104, 105]).buffer),
+          },
+        };
+      },
+      server.port,
+      anna,
+      bert.address,
     );
-    phone.errors.length = 0;
-    await phone.evaluate(() => {
-      const getRandomValues = (array) => array.map(() => Math.random() * 256);
-      globalThis.crypto = { getRandomValues };
+
+    await t.test("createChat names what is missing", async () => {
+      await assert.rejects(
+        phone.evaluate(() => app.start("")),
+        /lacks crypto\.getRandomValues\. .* react-native-get-random-values/,
+      );
+      phone.errors.length = 0;
+      await phone.evaluate(() => {
+        const getRandomValues = (array) => array.map(() => Math.random() * 256);
+        globalThis.crypto = { getRandomValues };
+      });
     });
-  });
 
-  await t.test("it chats, and starts again with its token and its outbox", async () => {
-    await phone.evaluate((password) => app.start(password), PASSWORD);
-    await phone.evaluate(() => app.send({ text: "Grüße 🎉" }));
-    await bert.with(anna).edit(await bert.say(anna, "typo", { replyTo: await bert.sees(anna, "Grüße 🎉") }), "你好");
-    await equals(shown, ["Grüße 🎉: sent", "你好: sent"]);
-    await equals(() => phone.evaluate(() => chat.conversations.get().map(({ unread }) => unread)), [1]);
+    await t.test("it chats, and starts again with its token and its outbox", async () => {
+      await phone.evaluate((password) => app.start(password), PASSWORD);
+      await phone.evaluate(() => app.send({ text: "Grüße 🎉" }));
+      await bert
+        .with(anna)
+        .edit(await bert.say(anna, "typo", { replyTo: await bert.sees(anna, "Grüße 🎉") }), "你好");
+      await equals(shown, ["Grüße 🎉: sent", "你好: sent"]);
+      await equals(
+        () => phone.evaluate(() => chat.conversations.get().map(({ unread }) => unread)),
+        [1],
+      );
 
-    await phone.evaluate(() => app.send({ text: "später \ud800" }).then(() => chat.close()));
-    await phone.evaluate(() => app.start());
-    await equals(async () => (await shown()).length, 3);
-    await equals(() => bert.messages(anna).at(-1).text.slice(0, 6), "später");
-  });
+      await phone.evaluate(() => app.send({ text: "später \ud800" }).then(() => chat.close()));
+      await phone.evaluate(() => app.start());
+      await equals(async () => (await shown()).length, 3);
+      await equals(() => bert.messages(anna).at(-1).text.slice(0, 6), "später");
+    });
 
-  await t.test("a group", async () => {
-    const group = await phone.evaluate((member) => chat.groups.create({ name: "Trip", members: [member] }), bert.address);
-    await phone.evaluate((group) => chat.conversation(group).send({ text: "Welcome" }), group);
-    await bert.chat.groups.join(group);
-    assert.equal((await bert.sees(group, "Welcome")).sender, anna);
-  });
+    await t.test("a group", async () => {
+      const group = await phone.evaluate(
+        (member) => chat.groups.create({ name: "Trip", members: [member] }),
+        bert.address,
+      );
+      await phone.evaluate((group) => chat.conversation(group).send({ text: "Welcome" }), group);
+      await bert.chat.groups.join(group);
+      assert.equal((await bert.sees(group, "Welcome")).sender, anna);
+    });
 
-  await t.test("a file's bytes are uploaded without a Blob", async () => {
-    await phone.evaluate(() => app.send({ text: "bytes", file: app.file }));
-    assert.equal(await download((await bert.sees(anna, "bytes")).file.url), "hi");
-  });
+    await t.test("a file's bytes are uploaded without a Blob", async () => {
+      await phone.evaluate(() => app.send({ text: "bytes", file: app.file }));
+      assert.equal(await download((await bert.sees(anna, "bytes")).file.url), "hi");
+    });
 
-  await t.test("a file is given by its URI", async () => {
-    const path = `${scratch()}/photo`;
-    writeFileSync(path, "picture");
-    const attachment = { uri: `file://${path}`, name: "a.jpg", type: "image/jpeg", width: 4, height: 3 };
-    await phone.evaluate((attachment) => app.send({ text: "uri", attachment }), attachment);
-    const { url, ...details } = (await bert.sees(anna, "uri")).file;
-    assert.deepEqual(details, { name: "a.jpg", type: "image/jpeg", size: 7, width: 4, height: 3 });
-    assert.equal(await download(url), "picture");
-  });
-  assert.deepEqual(phone.errors, []);
-
-  await t.test("an exception fails the message, and does not hold up the next one", async () => {
-    await phone.evaluate(() => {
-      app.rewrite = () => {
-        throw new Error("on purpose");
+    await t.test("a file is given by its URI", async () => {
+      const path = `${scratch()}/photo`;
+      writeFileSync(path, "picture");
+      const attachment = {
+        uri: `file://${path}`,
+        name: "a.jpg",
+        type: "image/jpeg",
+        width: 4,
+        height: 3,
       };
-      return app.send({ text: "broken", file: app.file }).then(() => app.send({ text: "next" }));
+      await phone.evaluate((attachment) => app.send({ text: "uri", attachment }), attachment);
+      const { url, ...details } = (await bert.sees(anna, "uri")).file;
+      assert.deepEqual(details, {
+        name: "a.jpg",
+        type: "image/jpeg",
+        size: 7,
+        width: 4,
+        height: 3,
+      });
+      assert.equal(await download(url), "picture");
     });
-    await equals(async () => (await shown()).slice(-2), ["next: sent", "broken: failed"]);
-    assert.match(await phone.evaluate(() => chat.unsent.get()[0].error.message), /on purpose/);
-    assert.equal(await phone.evaluate(() => chat.logout()), true);
-  });
-});
+    assert.deepEqual(phone.errors, []);
+
+    await t.test("an exception fails the message, and does not hold up the next one", async () => {
+      await phone.evaluate(() => {
+        app.rewrite = () => {
+          throw new Error("on purpose");
+        };
+        return app.send({ text: "broken", file: app.file }).then(() => app.send({ text: "next" }));
+      });
+      await equals(async () => (await shown()).slice(-2), ["next: sent", "broken: failed"]);
+      assert.match(await phone.evaluate(() => chat.unsent.get()[0].error.message), /on purpose/);
+      assert.equal(await phone.evaluate(() => chat.logout()), true);
+    });
+  },
+);

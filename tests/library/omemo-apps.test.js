@@ -23,10 +23,17 @@ const options = `federation.enabled = false
   push.services = [{ ${webhook}, include = ["sender", "text"] }]`;
 const server = await new Eider({ options, hasBackend: true }).start();
 
-const [annaAddress, bertAddress, carlaAddress] = await Promise.all(["anna", "bert", "carla"].map((name) => server.addUser(name)));
-const [anna, bert, carla] = await Promise.all([annaAddress, bertAddress, carlaAddress].map((one) => Tab.open(server, one)));
+const [annaAddress, bertAddress, carlaAddress] = await Promise.all(
+  ["anna", "bert", "carla"].map((name) => server.addUser(name)),
+);
+const [anna, bert, carla] = await Promise.all(
+  [annaAddress, bertAddress, carlaAddress].map((one) => Tab.open(server, one)),
+);
 after(() => Promise.all([anna, bert, carla].map((tab) => tab.chat.close())));
-const group = await anna.chat.groups.create({ name: "Family", members: [bert.address, carla.address] });
+const group = await anna.chat.groups.create({
+  name: "Family",
+  members: [bert.address, carla.address],
+});
 for (const tab of [bert, carla]) await tab.chat.groups.join(group);
 
 /** Bert has both the library and this app. */
@@ -41,7 +48,8 @@ function startApp() {
   after(() => child.kill());
   const lines = [];
   createInterface(child.stdout).on("line", (line) => lines.push(JSON.parse(line)));
-  const find = (matches) => eventually(() => lines.find(matches) ?? assert.fail(JSON.stringify(lines)));
+  const find = (matches) =>
+    eventually(() => lines.find(matches) ?? assert.fail(JSON.stringify(lines)));
   return {
     lines,
     find,
@@ -55,7 +63,10 @@ async function showsPhoto(tab, peer, content) {
     const blob = file?.url && (await tab.omemo.download(file.url));
     return blob && `${blob.type} ${await blob.text()}`;
   };
-  await eventually(async () => (await Promise.all(tab.messages(peer).map(read))).includes(`image/png ${content}`), 200);
+  await eventually(
+    async () => (await Promise.all(tab.messages(peer).map(read))).includes(`image/png ${content}`),
+    200,
+  );
 }
 
 const app = startApp();
@@ -63,7 +74,10 @@ const { fingerprint } = await app.find((line) => line.fingerprint);
 
 test("both show the same fingerprint", async () => {
   const devices = await anna.omemo.devices(bert.address);
-  assert.deepEqual(devices.map((device) => device.fingerprint).sort(), [fingerprint, bert.omemo.device.get().fingerprint].sort());
+  assert.deepEqual(
+    devices.map((device) => device.fingerprint).sort(),
+    [fingerprint, bert.omemo.device.get().fingerprint].sort(),
+  );
 });
 
 for (const [name, hers, his, readers] of [
@@ -79,7 +93,10 @@ for (const [name, hers, his, readers] of [
     await anna.say(hers, secret("answer"));
     await app.reads(anna, secret("answer"));
     await bert.say(his, secret("from the page"));
-    await Promise.all([app.reads(bert, secret("from the page")), anna.sees(hers, secret("from the page"))]);
+    await Promise.all([
+      app.reads(bert, secret("from the page")),
+      anna.sees(hers, secret("from the page")),
+    ]);
 
     const mentions = [{ address: carla.address, start: 0, end: 6 }];
     const reply = await anna.say(hers, secret("reply"), { replyTo: question, mentions });
@@ -87,9 +104,18 @@ for (const [name, hers, his, readers] of [
     await app.reads(anna, `> ${secret("question")}\n${secret("edit")}`);
 
     app.write({ to: his, readers, text: secret("photo of his"), is_photo: true });
-    await Promise.all([showsPhoto(anna, hers, secret("photo of his")), showsPhoto(bert, his, secret("photo of his"))]);
-    await anna.with(hers).send({ file: new File([secret("photo of hers")], "Secret name.png"), text: secret("caption") });
-    await Promise.all([app.reads(anna, secret("photo of hers")), app.reads(anna, secret("caption"))]);
+    await Promise.all([
+      showsPhoto(anna, hers, secret("photo of his")),
+      showsPhoto(bert, his, secret("photo of his")),
+    ]);
+    await anna.with(hers).send({
+      file: new File([secret("photo of hers")], "Secret name.png"),
+      text: secret("caption"),
+    });
+    await Promise.all([
+      app.reads(anna, secret("photo of hers")),
+      app.reads(anna, secret("caption")),
+    ]);
     await showsPhoto(bert, his, secret("photo of hers"));
     assert.deepEqual(
       app.lines.filter((line) => line.error),
@@ -103,20 +129,30 @@ test("the server's database, uploads, pushes and log have none of those texts", 
   await carla.chat.close();
   // The same search must find a chat that is not encrypted.
   await bert.with(carla).send({ text: "Public text" }, { waitUntilStored: true });
-  await bert.with(carla).send({ file: new File(["Public photo"], "Public name.png") }, { waitUntilStored: true });
+  await bert
+    .with(carla)
+    .send({ file: new File(["Public photo"], "Public name.png") }, { waitUntilStored: true });
   await anna.omemo.setEncrypted(carla.address, true);
   await anna.say(carla, "Secret push");
-  await eventually(() => ["Public text", anna.address].every((text) => pushes.join().includes(text)));
+  await eventually(() =>
+    ["Public text", anna.address].every((text) => pushes.join().includes(text)),
+  );
 
   // The database compresses stanzas, and an export does not.
   await server.command("export", `${server.directory}/export`);
-  const files = readdirSync(server.directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const files = readdirSync(server.directory, { recursive: true, withFileTypes: true }).filter(
+    (entry) => entry.isFile(),
+  );
   const places = [
-    ...files.map(({ parentPath, name }) => [`${parentPath}/${name}`, readFileSync(`${parentPath}/${name}`, "latin1")]),
+    ...files.map(({ parentPath, name }) => [
+      `${parentPath}/${name}`,
+      readFileSync(`${parentPath}/${name}`, "latin1"),
+    ]),
     ["pushes", pushes.join()],
     ["frames", [anna, bert, carla].flatMap((tab) => tab.sent).join()],
   ];
-  const having = (pattern) => places.filter(([name, content]) => pattern.test(name + content)).map(([name]) => name);
+  const having = (pattern) =>
+    places.filter(([name, content]) => pattern.test(name + content)).map(([name]) => name);
   for (const [pattern, place] of [
     [/Public text/, /export/],
     [/Public text/, /pushes/],

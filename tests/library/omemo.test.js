@@ -3,8 +3,23 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { cpSync } from "node:fs";
 import { describe, test } from "node:test";
-import { archivedTexts, deviceOf, equals, LIBRARY, people as plainPeople } from "./support/devices.js";
-import { listedDevices, listOf, OMEMO, omemo, publish, Puppet, readNode, Tab } from "./support/encrypted.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  LIBRARY,
+  people as plainPeople,
+} from "./support/devices.js";
+import {
+  listedDevices,
+  listOf,
+  OMEMO,
+  omemo,
+  publish,
+  Puppet,
+  readNode,
+  Tab,
+} from "./support/encrypted.js";
 import { Clock, Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
 
 const clock = new Clock();
@@ -18,12 +33,18 @@ async function open(t, address, browser) {
   return tab;
 }
 
-const people = (t, ...names) => Promise.all(names.map(async (name) => open(t, await addUser(name))));
-const puppetFor = async (tab, id = 7) => (await new Puppet(server, await addUser("puppet"), id).publish()).meet(tab);
-const shown = (tab, peer) => tab.messages(peer).map(({ text, encryption }) => encryption?.problem ?? text);
-const failure = (tab, peer) => eventually(() => tab.messages(peer).find(({ error }) => error) ?? false);
-const notices = (tab) => tab.omemo.notices.get().map(({ type, person, device }) => [type, person, device]);
-const emptyMessages = (tab) => tab.sent.filter((frame) => frame.includes("<header") && !frame.includes("<payload"));
+const people = (t, ...names) =>
+  Promise.all(names.map(async (name) => open(t, await addUser(name))));
+const puppetFor = async (tab, id = 7) =>
+  (await new Puppet(server, await addUser("puppet"), id).publish()).meet(tab);
+const shown = (tab, peer) =>
+  tab.messages(peer).map(({ text, encryption }) => encryption?.problem ?? text);
+const failure = (tab, peer) =>
+  eventually(() => tab.messages(peer).find(({ error }) => error) ?? false);
+const notices = (tab) =>
+  tab.omemo.notices.get().map(({ type, person, device }) => [type, person, device]);
+const emptyMessages = (tab) =>
+  tab.sent.filter((frame) => frame.includes("<header") && !frame.includes("<payload"));
 
 async function encryptedChat(t) {
   const [anna, bert] = await people(t, "anna", "bert");
@@ -42,8 +63,23 @@ async function reload(tab, options) {
 /** Its members are subscribed, so they need not join. */
 async function createGroup(owner, ...members) {
   const group = `group${++count}@conference.localhost`;
-  await server.command("room", "create", group, "membersonly=1", "whois=anyone", "--owner", owner.address, "--subscribe");
-  await server.command("room", "set", group, ...members.flatMap(({ address }) => ["--member", address]), "--subscribe");
+  await server.command(
+    "room",
+    "create",
+    group,
+    "membersonly=1",
+    "whois=anyone",
+    "--owner",
+    owner.address,
+    "--subscribe",
+  );
+  await server.command(
+    "room",
+    "set",
+    group,
+    ...members.flatMap(({ address }) => ["--member", address]),
+    "--subscribe",
+  );
   return group;
 }
 
@@ -55,7 +91,9 @@ describe("encryption", { concurrency: 3 }, () => {
     await anna.say(bert, "question");
     const question = await bert.sees(anna, "question");
     assert.deepEqual(question.encryption, { device: anna.id });
-    assert.deepEqual(bert.omemo.conversations.get(), [{ address: anna.address, isEncrypted: true, leftOut: [] }]);
+    assert.deepEqual(bert.omemo.conversations.get(), [
+      { address: anna.address, isEncrypted: true, leftOut: [] },
+    ]);
     await bert.with(anna).edit(await bert.say(anna, "anser", { replyTo: question }), "answer");
     assert.equal((await anna.sees(bert, "answer")).replyTo.text, "question");
     assert.doesNotMatch((await archivedTexts(server, anna.address)).join(), /question|answ?er/);
@@ -69,7 +107,10 @@ describe("encryption", { concurrency: 3 }, () => {
     // It has not opened the chat before it writes.
     const laptop = await open(t, anna.address);
     await laptop.with(bert).send({ text: "later" }, { waitUntilStored: true });
-    await equals(() => shown(laptop, bert), ["plain", "not-for-this-device", "not-for-this-device", "later"]);
+    await equals(
+      () => shown(laptop, bert),
+      ["plain", "not-for-this-device", "not-for-this-device", "later"],
+    );
     for (const [tab, peer] of [
       [anna, bert],
       [bert, anna],
@@ -96,9 +137,13 @@ describe("encryption", { concurrency: 3 }, () => {
       await conversation.discard(failed);
     }
     await conversation.send({ file: new File(["content"], "a.png") }, { waitUntilStored: true });
-    const photo = await eventually(() => anna.messages(bert).find(({ file }) => file?.url) ?? false);
+    const photo = await eventually(
+      () => anna.messages(bert).find(({ file }) => file?.url) ?? false,
+    );
     await assert.rejects(anna.with(anna).forward(photo), { code: "cannot-encrypt" });
-    await assert.rejects(anna.omemo.download(photo.file.url.replace(/.{8}$/, "00000000")), { code: "download-failed" });
+    await assert.rejects(anna.omemo.download(photo.file.url.replace(/.{8}$/, "00000000")), {
+      code: "download-failed",
+    });
 
     await anna.omemo.setEncrypted(bert.address, false);
     const reply = await anna.say(bert, "plain", { replyTo: first });
@@ -113,8 +158,13 @@ describe("encryption", { concurrency: 3 }, () => {
     await conversation.setReactions(first, ["👍"], { mayBeUnencrypted: true });
     await equals(() => bert.messages(anna)[0].reactions.length, 1);
     await anna.with(anna).forward(photo, { mayBeUnencrypted: true, waitUntilStored: true });
-    const { file } = await eventually(() => anna.messages(anna).find((message) => message.file?.url) ?? false);
-    assert.equal(await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text(), "content");
+    const { file } = await eventually(
+      () => anna.messages(anna).find((message) => message.file?.url) ?? false,
+    );
+    assert.equal(
+      await (await fetch(`http://127.0.0.1:${server.port}${new URL(file.url).pathname}`)).text(),
+      "content",
+    );
 
     const reported = await bert.sees(anna, "first, edited");
     await bert.chat.people.report(reported, "spam");
@@ -122,7 +172,9 @@ describe("encryption", { concurrency: 3 }, () => {
     await bert.chat.people.unblock(anna.address);
     await bert.chat.people.report(reported, "abuse", { includesText: true });
     const { id } = await eventually(
-      async () => (await server.command("report", "list")).find(({ reason }) => /abuse/.test(reason)) ?? false,
+      async () =>
+        (await server.command("report", "list")).find(({ reason }) => /abuse/.test(reason)) ??
+        false,
     );
     assert.match(JSON.stringify(await server.command("report", "show", `${id}`)), /first, edited/);
   });
@@ -131,10 +183,16 @@ describe("encryption", { concurrency: 3 }, () => {
     const [anna, bert] = await encryptedChat(t);
     await anna.drained();
     const stored = [];
-    anna.browser.onWrite = (key, value) => key.endsWith("/outbox") && value && stored.push(...JSON.parse(Buffer.from(value)));
-    await anna.with(bert).send({ text: "secret", file: new File(["content"], "a.png") }, { waitUntilStored: true });
+    anna.browser.onWrite = (key, value) =>
+      key.endsWith("/outbox") && value && stored.push(...JSON.parse(Buffer.from(value)));
+    await anna
+      .with(bert)
+      .send({ text: "secret", file: new File(["content"], "a.png") }, { waitUntilStored: true });
     await bert.sees(anna, "secret");
-    assert.ok(stored.length > 0 && stored.every(({ failure, text, file, url }) => failure && !text && !file && !url));
+    assert.ok(
+      stored.length > 0 &&
+        stored.every(({ failure, text, file, url }) => failure && !text && !file && !url),
+    );
   });
 
   test("a group names members without keys, and gives none to those who were removed", async (t) => {
@@ -145,7 +203,10 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.deepEqual(await anna.omemo.withoutKeys(group), [dora.address]);
     await anna.with(group).send({ text: "hello" });
     const failed = await failure(anna, group);
-    assert.deepEqual([failed.error.code, await archivedTexts(server, anna.address, group)], ["missing-keys", []]);
+    assert.deepEqual(
+      [failed.error.code, await archivedTexts(server, anna.address, group)],
+      ["missing-keys", []],
+    );
 
     const heard = [];
     carla.chat.onMessage(({ text }) => heard.push(text));
@@ -157,11 +218,16 @@ describe("encryption", { concurrency: 3 }, () => {
     await anna.chat.groups.setRole(group, carla.address, "none");
     await anna.say(group, "without her");
     const frame = anna.sent.findLast((one) => one.includes("<payload"));
-    assert.deepEqual([frame.includes(`rid="${bert.id}"`), frame.includes(`rid="${carla.id}"`)], [true, false]);
+    assert.deepEqual(
+      [frame.includes(`rid="${bert.id}"`), frame.includes(`rid="${carla.id}"`)],
+      [true, false],
+    );
 
     await anna.chat.groups.setPublic(group, true);
     await reload(anna);
-    await assert.rejects(anna.with(group).send({ text: "public" }, { waitUntilStored: true }), { code: "cannot-encrypt" });
+    await assert.rejects(anna.with(group).send({ text: "public" }, { waitUntilStored: true }), {
+      code: "cannot-encrypt",
+    });
   });
 
   test("a changed key is not trusted until the user accepts it", async (t) => {
@@ -176,11 +242,16 @@ describe("encryption", { concurrency: 3 }, () => {
     await impostor.say(anna.address, "doubtful");
     assert.equal((await anna.sees(puppet, "doubtful")).encryption.problem, "untrusted");
     assert.deepEqual(notices(anna), [["changed-key", puppet.address, puppet.id]]);
-    await assert.rejects(anna.with(puppet).send({ text: "secret" }, { waitUntilStored: true }), { code: "missing-keys" });
+    await assert.rejects(anna.with(puppet).send({ text: "secret" }, { waitUntilStored: true }), {
+      code: "missing-keys",
+    });
 
     const [changed] = await anna.omemo.devices(puppet.address);
     assert.ok(changed.trust === "changed" && changed.fingerprint !== original.fingerprint);
-    await assert.rejects(anna.omemo.setTrust(puppet.address, { ...changed, fingerprint: "0" }, "trusted"), { code: "invalid" });
+    await assert.rejects(
+      anna.omemo.setTrust(puppet.address, { ...changed, fingerprint: "0" }, "trusted"),
+      { code: "invalid" },
+    );
     await anna.omemo.setTrust(puppet.address, changed, "verified");
     await anna.with(puppet).retry(await failure(anna, puppet));
     await anna.drained();
@@ -196,7 +267,8 @@ describe("encryption", { concurrency: 3 }, () => {
     await bert.say(anna, "second");
     await anna.sees(bert, "second");
     await bert.crash();
-    for (const key of bert.browser.values.keys()) if (key.includes("omemo/people")) bert.browser.values.delete(key);
+    for (const key of bert.browser.values.keys())
+      if (key.includes("omemo/people")) bert.browser.values.delete(key);
     bert.start();
     await anna.say(bert, "lost");
     await equals(() => emptyMessages(bert).length, 1);
@@ -204,7 +276,10 @@ describe("encryption", { concurrency: 3 }, () => {
     await anna.sees(bert, "what?");
     await anna.say(bert, "repaired");
     await equals(() => shown(bert, anna), ["first", "second", "failed", "what?", "repaired"]);
-    await equals(() => [emptyMessages(bert).length, anna.texts(bert).length, notices(anna)], [1, 5, []]);
+    await equals(
+      () => [emptyMessages(bert).length, anna.texts(bert).length, notices(anna)],
+      [1, 5, []],
+    );
   });
 
   test("the answer to a sender whose prekey was already used starts another session", async (t) => {
@@ -214,7 +289,9 @@ describe("encryption", { concurrency: 3 }, () => {
       await puppet.say(anna.address, "question");
       await anna.sees(puppet, "question");
       for (const text of ["one", "two"]) await anna.say(puppet, text);
-      startsSession.push(anna.sent.findLast((frame) => frame.includes("<payload")).includes("prekey="));
+      startsSession.push(
+        anna.sent.findLast((frame) => frame.includes("<payload")).includes("prekey="),
+      );
     }
     assert.deepEqual(startsSession, [false, true]);
   });
@@ -235,7 +312,8 @@ describe("encryption", { concurrency: 3 }, () => {
     async function killAfter(writes, action, isDone) {
       let restarted;
       await action();
-      anna.onWrite = (key) => key.includes("/omemo/") && --writes === 0 && (restarted = reload(anna));
+      anna.onWrite = (key) =>
+        key.includes("/omemo/") && --writes === 0 && (restarted = reload(anna));
       await eventually(() => Boolean(restarted) || isDone());
       anna.onWrite = () => {};
       await restarted;
@@ -252,7 +330,8 @@ describe("encryption", { concurrency: 3 }, () => {
       isKilled = await killAfter(writes, () => sender.with(anna).send({ text: question }), hasRead);
       await anna.sees(bert, question);
       const isSent = () => anna.chat.unsent.get().length === 0;
-      isKilled = (await killAfter(writes, () => anna.with(bert).send({ text: answer }), isSent)) || isKilled;
+      isKilled =
+        (await killAfter(writes, () => anna.with(bert).send({ text: answer }), isSent)) || isKilled;
       await Promise.all([sender.sees(anna, answer), anna.sees(bert, answer)]);
       await sender.say(anna, `thanks ${writes}`);
       await anna.sees(bert, `thanks ${writes}`);
@@ -268,7 +347,11 @@ describe("encryption", { concurrency: 3 }, () => {
     const second = await open(t, anna.address, anna.browser);
     const texts = [..."abcde"];
     for (const text of texts) {
-      await Promise.all([anna.say(bert, text), second.say(group, text), bert.say(anna, text.toUpperCase())]);
+      await Promise.all([
+        anna.say(bert, text),
+        second.say(group, text),
+        bert.say(anna, text.toUpperCase()),
+      ]);
     }
     await equals(() => shown(bert, group), texts);
     for (const [tab, peer] of [
@@ -283,7 +366,8 @@ describe("encryption", { concurrency: 3 }, () => {
   test("malformed messages and keys stop nothing", async (t) => {
     const [anna] = await people(t, "anna");
     const puppet = await puppetFor(anna);
-    const withKey = (bytes, isExchange) => (envelope) => Object.assign(envelope.keys[0], { bytes, isExchange });
+    const withKey = (bytes, isExchange) => (envelope) =>
+      Object.assign(envelope.keys[0], { bytes, isExchange });
     const looping = Buffer.from("3322faffffff0f0000000000000000", "hex");
     const damages = [
       withKey(looping, true),
@@ -299,7 +383,12 @@ describe("encryption", { concurrency: 3 }, () => {
     const messages = [`<encrypted xmlns='${OMEMO}'><payload>%</payload></encrypted>`];
     for (const damage of damages) messages.push(await puppet.encrypt("damaged", damage));
     const injected = "<x xmlns='jabber:x:oob'><url>https://example.org/a.png</url></x>";
-    await puppet.send(anna.address, ...messages, `<encrypted xmlns='${OMEMO}'/>`, (await puppet.encrypt("intact")) + injected);
+    await puppet.send(
+      anna.address,
+      ...messages,
+      `<encrypted xmlns='${OMEMO}'/>`,
+      (await puppet.encrypt("intact")) + injected,
+    );
     await equals(() => shown(anna, puppet), [...messages.map(() => "failed"), "intact"]);
     assert.equal(anna.messages(puppet).at(-1).file, undefined);
 
@@ -310,11 +399,18 @@ describe("encryption", { concurrency: 3 }, () => {
       bundle.replace(/(<identityKey>)[^<]*/, "$1!"),
       bundle.replace(/(<signedPreKeySignature>)[^<]*/, `$1${randomBytes(64).toString("base64")}`),
       bundle.replace(/<prekeys>.*<\/prekeys>/, ""),
-      bundle.replace(/(<preKeyPublic [^>]*>)[^<]*/g, `$1${Buffer.of(5, ...Buffer.alloc(32)).toString("base64")}`),
+      bundle.replace(
+        /(<preKeyPublic [^>]*>)[^<]*/g,
+        `$1${Buffer.of(5, ...Buffer.alloc(32)).toString("base64")}`,
+      ),
     ];
-    for (const [index, one] of bundles.entries()) await publish(server, other, `bundles:${index + 1}`, one);
+    for (const [index, one] of bundles.entries())
+      await publish(server, other, `bundles:${index + 1}`, one);
     await publish(server, other, "devicelist", listOf("x", -1, 0, 2 ** 40, 1, 2, 3, 4, 5, 6));
-    assert.deepEqual([await anna.omemo.withoutKeys(other), await anna.omemo.devices(other)], [[other], []]);
+    assert.deepEqual(
+      [await anna.omemo.withoutKeys(other), await anna.omemo.devices(other)],
+      [[other], []],
+    );
     await publish(server, other, "bundles:6", bundle);
     assert.deepEqual(await anna.omemo.withoutKeys(other), []);
   });
@@ -322,9 +418,17 @@ describe("encryption", { concurrency: 3 }, () => {
   test("an unencrypted fallback range can hide only a quotation", async (t) => {
     const [anna] = await people(t, "anna");
     const puppet = await puppetFor(anna);
-    const reply = async (text, start, end) => `${await puppet.encrypt(text)}<reply xmlns='urn:xmpp:reply:0' id='1'/>
+    const reply = async (
+      text,
+      start,
+      end,
+    ) => `${await puppet.encrypt(text)}<reply xmlns='urn:xmpp:reply:0' id='1'/>
       <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='${start}' end='${end}'/></fallback>`;
-    const replies = [await reply("do not pay", 3, 7), await reply("never pay", 0, 6), await reply("> a\n> b\n\nyes", 0, 9)];
+    const replies = [
+      await reply("do not pay", 3, 7),
+      await reply("never pay", 0, 6),
+      await reply("> a\n> b\n\nyes", 0, 9),
+    ];
     await puppet.send(anna.address, ...replies);
     await equals(() => shown(anna, puppet), ["do not pay", "never pay", "yes"]);
   });
@@ -336,7 +440,10 @@ describe("encryption", { concurrency: 3 }, () => {
     const second = await open(t, address, anna.browser);
     const listed = async () => new Set(await listedDevices(server, address));
     await equals(listed, new Set([1, anna.id, laptop.id]));
-    assert.match(await readNode(server, await addUser("stranger"), "devicelist", address), /<device /);
+    assert.match(
+      await readNode(server, await addUser("stranger"), "devicelist", address),
+      /<device /,
+    );
     await publish(server, address, "devicelist", listOf(2));
     await equals(listed, new Set([2, anna.id, laptop.id]));
 
@@ -378,12 +485,17 @@ describe("encryption", { concurrency: 3 }, () => {
     const [anna, bert] = await encryptedChat(t);
     const copy = scratch();
     cpSync(LIBRARY, copy, { recursive: true });
-    await reload(bert, { encryption: import(`${copy}/omemo/index.js`).then((module) => module.omemo()) });
+    await reload(bert, {
+      encryption: import(`${copy}/omemo/index.js`).then((module) => module.omemo()),
+    });
     await bert.say(anna, "copy");
     assert.ok((await anna.sees(bert, "copy")).encryption);
 
     const { store } = anna.browser.connect(() => {});
-    const unsafe = await deviceOf(t, anna, { store: { ...store, lock: undefined }, encryption: omemo() });
+    const unsafe = await deviceOf(t, anna, {
+      store: { ...store, lock: undefined },
+      encryption: omemo(),
+    });
     await equals(() => unsafe.chat.status.get().error?.code, "invalid");
   });
 });
@@ -406,13 +518,18 @@ test("after weeks offline, everything can be read, and old keys are replaced", a
   const late = await puppetFor(anna, 9);
   const keys = () => JSON.parse(Buffer.from(anna.browser.values.get(`${anna.address}/omemo/keys`)));
   const signedPreKey = async () =>
-    (await readNode(server, anna.address, `bundles:${keys().id}`)).match(/signedPreKeyId=.(\d+)/)[1];
+    (await readNode(server, anna.address, `bundles:${keys().id}`)).match(
+      /signedPreKeyId=.(\d+)/,
+    )[1];
   await clock.skipDay(40);
 
   // Her token has expired.
   anna.start({ password: PASSWORD });
   await equals(() => shown(anna, group), ["before", "message 1", "message 3"]);
-  await equals(() => [shown(anna, puppet), shown(anna, other)], [["message 0", "message 2"], ["same prekey"]]);
+  await equals(
+    () => [shown(anna, puppet), shown(anna, other)],
+    [["message 0", "message 2"], ["same prekey"]],
+  );
   await equals(async () => [await signedPreKey(), keys().usedPreKeys], ["2", []]);
   await late.say(anna.address, "previous signed prekey");
   await anna.sees(late, "previous signed prekey");

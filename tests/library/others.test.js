@@ -10,7 +10,9 @@ const directory = scratch();
 await run(
   "openssl",
   `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=prosody.test -keyout key -out crt
-  -addext subjectAltName=DNS:prosody.test,DNS:rooms.prosody.test -addext basicConstraints=CA:FALSE`.split(/\s+/),
+  -addext subjectAltName=DNS:prosody.test,DNS:rooms.prosody.test -addext basicConstraints=CA:FALSE`.split(
+    /\s+/,
+  ),
   { cwd: directory },
 );
 const server = await new Eider({
@@ -41,7 +43,10 @@ daemon(`${directory}/prosody.log`, ["prosody", "-F", "--config", `${directory}/p
 await eventually(async () => (await run("ss", ["-ltn"])).stdout.includes(":21269"), 200);
 
 const mirror = await server.addUser("mirror");
-const python = [`${REPOSITORY}/target/clients/slixmpp/bin/python`, `${REPOSITORY}/tests/library/support/mirror.py`];
+const python = [
+  `${REPOSITORY}/target/clients/slixmpp/bin/python`,
+  `${REPOSITORY}/tests/library/support/mirror.py`,
+];
 daemon(`${directory}/slixmpp.log`, [...python, mirror, PASSWORD, server.clientPort, ca, ROOM]);
 
 async function converse(anna, peer) {
@@ -53,9 +58,15 @@ async function converse(anna, peer) {
   await conversation.edit(hers, "edited");
   await equals(() => anna.texts(peer), ["edited", "EDITED", "reply", "REPLY"]);
   await conversation.setReactions(his, ["👍"]);
-  await equals(() => anna.messages(peer)[0].reactions.map(({ emoji, isOwn }) => [emoji, isOwn]), [["👍", false]]);
+  await equals(
+    () => anna.messages(peer)[0].reactions.map(({ emoji, isOwn }) => [emoji, isOwn]),
+    [["👍", false]],
+  );
   await conversation.retract(hers);
-  await equals(() => anna.messages(peer).map(({ retracted }) => retracted?.by), ["sender", "sender", undefined, undefined]);
+  await equals(
+    () => anna.messages(peer).map(({ retracted }) => retracted?.by),
+    ["sender", "sender", undefined, undefined],
+  );
 }
 
 test("other implementations", async (t) => {
@@ -63,14 +74,19 @@ test("other implementations", async (t) => {
   // The room exists once slixmpp has joined it.
   await eventually(() => anna.chat.groups.join(ROOM), 500);
 
-  await t.test("replies, edits, reactions and retractions with slixmpp", () => converse(anna, mirror));
+  await t.test("replies, edits, reactions and retractions with slixmpp", () =>
+    converse(anna, mirror),
+  );
   await t.test("the same in a room on Prosody", () => converse(anna, ROOM));
 
   await t.test("a new device lists the remote room, and shows the same", async () => {
     const laptop = await deviceOf(t, anna);
     const shown = (device) => device.messages(ROOM).map((message) => ({ ...message, time: 0 }));
     await equals(() => shown(laptop), shown(anna));
-    await equals(() => [laptop.summary(ROOM).latest.text, laptop.summary(ROOM).unread], ["REPLY", 1]);
+    await equals(
+      () => [laptop.summary(ROOM).latest.text, laptop.summary(ROOM).unread],
+      ["REPLY", 1],
+    );
     anna.with(ROOM).markRead(anna.messages(ROOM).at(-1));
     await equals(() => laptop.summary(ROOM).unread, 0);
   });
@@ -91,24 +107,32 @@ test("other implementations", async (t) => {
     );
   });
 
-  await t.test("the remote room can be archived, marked unread and deleted, on all devices", async () => {
-    const laptop = await deviceOf(t, anna);
-    const flags = () => [laptop.summary(ROOM).archived, laptop.summary(ROOM).markedUnread];
-    await equals(() => anna.summary(ROOM).latest.text, "up");
-    await anna.with(ROOM).setFlags({ archived: true, markedUnread: true });
-    await equals(flags, [true, true]);
-    await anna.say(ROOM, "next");
-    await laptop.sees(ROOM, "next");
-    await equals(flags, [false, false]);
+  await t.test(
+    "the remote room can be archived, marked unread and deleted, on all devices",
+    async () => {
+      const laptop = await deviceOf(t, anna);
+      const flags = () => [laptop.summary(ROOM).archived, laptop.summary(ROOM).markedUnread];
+      await equals(() => anna.summary(ROOM).latest.text, "up");
+      await anna.with(ROOM).setFlags({ archived: true, markedUnread: true });
+      await equals(flags, [true, true]);
+      await anna.say(ROOM, "next");
+      await laptop.sees(ROOM, "next");
+      await equals(flags, [false, false]);
 
-    await anna.with(ROOM).delete();
-    await equals(() => [anna.texts(ROOM), laptop.texts(ROOM), laptop.summary(ROOM).latest], [[], [], undefined]);
-    await anna.say(ROOM, "new");
-    for (const device of [anna, laptop, await deviceOf(t, anna)]) await equals(() => device.texts(ROOM), ["new"]);
-  });
+      await anna.with(ROOM).delete();
+      await equals(
+        () => [anna.texts(ROOM), laptop.texts(ROOM), laptop.summary(ROOM).latest],
+        [[], [], undefined],
+      );
+      await anna.say(ROOM, "new");
+      for (const device of [anna, laptop, await deviceOf(t, anna)])
+        await equals(() => device.texts(ROOM), ["new"]);
+    },
+  );
 
   await t.test("a remote server's refusal is shown, also after a restart", async () => {
-    const states = () => anna.messages("nobody@prosody.test").map(({ state, error }) => [state, error?.code]);
+    const states = () =>
+      anna.messages("nobody@prosody.test").map(({ state, error }) => [state, error?.code]);
     await anna.with("nobody@prosody.test").send({ text: "hello" });
     await equals(states, [["failed", "service-unavailable"]]);
     await anna.chat.close();

@@ -5,20 +5,29 @@ import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileStore } from "../../web/client/src/stores/file.js";
-import { archivedTexts, deviceOf, equals, library, people, plainSession } from "./support/devices.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  library,
+  people,
+  plainSession,
+} from "./support/devices.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, eventually, PASSWORD, scratch } from "./support/servers.js";
 
 const server = await new Eider().start();
 const NO_ARCHIVE = { name: "prefs", attrs: { xmlns: "urn:xmpp:mam:2", default: "never" } };
-const copiesSent = (device, text) => device.sent.filter((frame) => frame.includes(`<body>${text}<`)).length;
+const copiesSent = (device, text) =>
+  device.sent.filter((frame) => frame.includes(`<body>${text}<`)).length;
 const refusal = (peer, id) =>
   `<message type='error' from='${peer.address}' id='${id}'><error type='cancel'><service-unavailable/></error></message>`;
 
 /** Sends a text, at which the connection stalls. Returns the function that ends the stall. */
 async function sendIntoStall(device, peer, text, direction) {
   let release;
-  device.intercept = (frame) => void (frame.includes(`<body>${text}<`) && (release ??= device.proxy.stall(direction)));
+  device.intercept = (frame) =>
+    void (frame.includes(`<body>${text}<`) && (release ??= device.proxy.stall(direction)));
   await device.with(peer).send({ text });
   await device.hasWritten(text);
   return release;
@@ -59,7 +68,9 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     anna.intercept = (frame) => {
       if (!frame.includes("<body>one<")) return;
       const error = "<error type='wait'><resource-constraint/></error>";
-      anna.receive(`<message type='error' from='${bert.address}' ${frame.match(/id="[^"]+"/)[0]}>${error}</message>`);
+      anna.receive(
+        `<message type='error' from='${bert.address}' ${frame.match(/id="[^"]+"/)[0]}>${error}</message>`,
+      );
     };
     await anna.with(bert).send({ text: "one" });
     await anna.drained();
@@ -72,10 +83,13 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     // The copy of her own message would prove that it is stored, so ask for plain carbons.
     await anna.chat.request("set", { name: "enable", attrs: { xmlns: "urn:xmpp:carbons:2" } });
     const refuse = (name, frame, error) =>
-      queueMicrotask(() => anna.receive(`<${name} type='error' ${frame.match(/ id="[^"]+"/)[0]}>${error}</${name}>`));
+      queueMicrotask(() =>
+        anna.receive(`<${name} type='error' ${frame.match(/ id="[^"]+"/)[0]}>${error}</${name}>`),
+      );
     let copies = 0;
     anna.intercept = (frame) => {
-      if (frame.includes("queryid=")) refuse("iq", frame, "<error type='auth'><forbidden/></error>");
+      if (frame.includes("queryid="))
+        refuse("iq", frame, "<error type='auth'><forbidden/></error>");
       if (frame.includes("<body>one<") && ++copies === 1) {
         refuse("message", frame, "<error type='wait'><remote-server-timeout/></error>");
       }
@@ -90,7 +104,13 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     const message = await anna.say(anna, "one");
     const invisible = { elements: [{ name: "json", attrs: { xmlns: "urn:xmpp:json:0" } }] };
     const empty = { file: new File([], "a.txt") };
-    for (const content of [invisible, { file: "a.txt" }, { file: Buffer.from("a") }, { file: new Blob(["a"]) }, empty]) {
+    for (const content of [
+      invisible,
+      { file: "a.txt" },
+      { file: Buffer.from("a") },
+      { file: new Blob(["a"]) },
+      empty,
+    ]) {
       await assert.rejects(anna.with(anna).send(content), { code: "invalid" });
     }
     await assert.rejects(anna.with(anna).edit(message, { text: "two" }), { code: "invalid" });
@@ -100,7 +120,15 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("slow mode delays messages without changing their order", async (t) => {
     const [anna] = await people(t, server, "anna");
     const group = "slow@conference.localhost";
-    await server.command("room", "create", group, "duration=1", "enablearchiving=0", "--owner", await server.addUser("owner"));
+    await server.command(
+      "room",
+      "create",
+      group,
+      "duration=1",
+      "enablearchiving=0",
+      "--owner",
+      await server.addUser("owner"),
+    );
     await anna.chat.groups.join(group);
     await Promise.all(["1", "2", "3"].map((text) => anna.with(group).send({ text })));
     await anna.drained();
@@ -143,7 +171,8 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
 
   test("edits fail with their original, and follow it after a retry", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
-    anna.intercept = (frame) => frame.includes("<body>one<") && refusal(bert, frame.match(/ id="([^"]+)"/)[1]);
+    anna.intercept = (frame) =>
+      frame.includes("<body>one<") && refusal(bert, frame.match(/ id="([^"]+)"/)[1]);
     const release = anna.proxy.stall("up");
     await anna.with(bert).send({ text: "one" });
     const queued = await eventually(() => anna.messages(bert)[0] ?? assert.fail("not queued"));
@@ -176,7 +205,9 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("a late refusal does not stop the edit of a delivered message", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     const { ids } = await anna.say(bert, "one");
-    anna.receive(`<message type='chat' from='${bert.address}'><received xmlns='urn:xmpp:receipts' id='${ids.id}'/></message>`);
+    anna.receive(
+      `<message type='chat' from='${bert.address}'><received xmlns='urn:xmpp:receipts' id='${ids.id}'/></message>`,
+    );
     anna.receive(refusal(bert, ids.id));
     await equals(() => anna.messages(bert)[0].state, "delivered");
     await anna.with(bert).edit(anna.messages(bert)[0], "two");
@@ -196,7 +227,11 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
 
   test("bad input neither ends the stream nor blocks the queue", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
-    for (const content of [{}, { elements: [{ name: "a b", attrs: { xmlns: "x" } }] }, { elements: [{ name: "a" }] }]) {
+    for (const content of [
+      {},
+      { elements: [{ name: "a b", attrs: { xmlns: "x" } }] },
+      { elements: [{ name: "a" }] },
+    ]) {
       await assert.rejects(anna.with(bert).send(content), { code: "invalid" });
     }
     assert.throws(() => anna.with("two words"), { code: "invalid" });
@@ -212,7 +247,9 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("a file above the server's limit fails as too large", async (t) => {
     const options = 'federation.enabled = false\nuploads.file_max_bytes = "1 MiB"';
     const [anna] = await people(t, await new Eider({ number: 3, options }).start(), "anna");
-    const { state, error } = await anna.say(anna, "video", { file: new File([new Uint8Array(2 << 20)], "a.mp4") });
+    const { state, error } = await anna.say(anna, "video", {
+      file: new File([new Uint8Array(2 << 20)], "a.mp4"),
+    });
     assert.deepEqual([state, error.code], ["failed", "too-large"]);
     assert.match(error.message, /1048576 bytes/);
   });
@@ -243,9 +280,15 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
       const uploads = await Proxy.start(() => server.port);
       let release;
       uploads.gate = new Promise((resolve) => (release = resolve));
-      const rewriteUploadUrl = (url) => url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`);
-      const anna = await deviceOf(t, { server, address: await server.addUser(`slow-${mayBeOvertaken}`) }, { rewriteUploadUrl });
-      const send = (text, content) => anna.with(bert).send({ text, ...content }, { mayBeOvertaken });
+      const rewriteUploadUrl = (url) =>
+        url.replace(/^https:\/\/[^/]+/, `http://${new URL(uploads.url).host}`);
+      const anna = await deviceOf(
+        t,
+        { server, address: await server.addUser(`slow-${mayBeOvertaken}`) },
+        { rewriteUploadUrl },
+      );
+      const send = (text, content) =>
+        anna.with(bert).send({ text, ...content }, { mayBeOvertaken });
       await send("photo", { file: new File(["a"], "a.png") });
       await send("second photo", { file: new File(["b"], "b.png") });
       await send("text");
@@ -286,7 +329,9 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     ];
     await plainSession(server, bert.address, (exchange) =>
       exchange([
-        ...payloads.map((payload) => `<message type='chat' to='${anna.address}'>${payload}</message>`),
+        ...payloads.map(
+          (payload) => `<message type='chat' to='${anna.address}'>${payload}</message>`,
+        ),
         "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
       ]),
     );
@@ -299,17 +344,27 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   test("files keep the token, drafts and the outbox, until the logout", async (t) => {
     const [bert] = await people(t, server, "bert");
     const directory = scratch();
-    const anna = await deviceOf(t, { server, address: await server.addUser("änna") }, { store: fileStore(directory) });
+    const anna = await deviceOf(
+      t,
+      { server, address: await server.addUser("änna") },
+      { store: fileStore(directory) },
+    );
     await anna.online();
     anna.proxy.isDown = true;
     anna.proxy.cut();
     await anna.with(bert).setDraft("unfinished");
-    await Promise.all([anna.with(bert).send({ file: new File(["content"], "a.txt") }), anna.with(bert).send({ text: "after" })]);
+    await Promise.all([
+      anna.with(bert).send({ file: new File(["content"], "a.txt") }),
+      anna.with(bert).send({ text: "after" }),
+    ]);
     await anna.chat.close();
 
     anna.proxy.isDown = false;
     anna.start({ store: fileStore(directory) });
-    await equals(() => bert.messages(anna).map(({ text, file }) => file?.name ?? text), ["a.txt", "after"]);
+    await equals(
+      () => bert.messages(anna).map(({ text, file }) => file?.name ?? text),
+      ["a.txt", "after"],
+    );
     assert.equal(anna.with(bert).draft.get(), "unfinished");
     const { id, tokens } = JSON.parse(await fileStore(directory).get(`${anna.address}/device`));
     await anna.chat.close();
@@ -329,13 +384,17 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     const [anna] = await people(t, server, "anna");
     const streams = "xmlns:stream='http://etherx.jabber.org/streams'";
     const failures = [
-      [/^<authenticate/, () => "<failure xmlns='urn:xmpp:sasl:2'><temporary-auth-failure/></failure>"],
+      [
+        /^<authenticate/,
+        () => "<failure xmlns='urn:xmpp:sasl:2'><temporary-auth-failure/></failure>",
+      ],
       [/^<open/, () => `<stream:error ${streams}><resource-constraint/></stream:error>`],
       [/^<authenticate/, () => `<stream:error ${streams}><resource-constraint/></stream:error>`],
       [/^<authenticate/, () => `<stream:error ${streams}><policy-violation/></stream:error>`],
       [
         /iq:roster/,
-        (frame) => `<iq type='error' ${frame.match(/id="[^"]+"/)[0]}><error type='wait'><resource-constraint/></error></iq>`,
+        (frame) =>
+          `<iq type='error' ${frame.match(/id="[^"]+"/)[0]}><error type='wait'><resource-constraint/></error></iq>`,
       ],
     ];
     anna.intercept = (frame) => failures[0]?.[0].test(frame) && failures.shift()[1](frame);
@@ -348,7 +407,10 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
   });
 
   test("a server that has no room for the session logs nobody out", async (t) => {
-    const full = await new Eider({ number: 1, options: "federation.enabled = false\nlimits.sessions_per_account = 1" }).start();
+    const full = await new Eider({
+      number: 1,
+      options: "federation.enabled = false\nlimits.sessions_per_account = 1",
+    }).start();
     const [phone] = await people(t, full, "anna");
     const laptop = await deviceOf(t, phone);
     await equals(() => laptop.chat.status.get().error?.code, "resource-constraint");
@@ -363,10 +425,14 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     let calls = 0;
     function password() {
       const claims = { sub: "anna", exp: Math.round(Date.now() / 1000) + (calls++ ? 3600 : -3600) };
-      const signed = [{ alg: "HS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+      const signed = [{ alg: "HS256" }, claims]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+        .join(".");
       return `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
     }
-    const anna = await (await deviceOf(t, { server: other, address: "anna@localhost" }, { password })).online();
+    const anna = await (
+      await deviceOf(t, { server: other, address: "anna@localhost" }, { password })
+    ).online();
     await sendIntoStall(anna, anna, "one", "up");
     anna.proxy.cut("client");
     await anna.drained();
@@ -379,7 +445,10 @@ describe("the outbox and the login", { concurrency: 4 }, () => {
     await server.command("client", "revoke", anna.address, id);
     await equals(() => anna.chat.status.get().state, "logged-out");
     anna.start({ password: "wrong" });
-    await equals(() => [anna.chat.status.get().state, anna.chat.status.get().error?.code], ["logged-out", "not-authorized"]);
+    await equals(
+      () => [anna.chat.status.get().state, anna.chat.status.get().error?.code],
+      ["logged-out", "not-authorized"],
+    );
     let calls = 0;
     anna.start({ password: async () => (calls++ ? PASSWORD : assert.fail("the backend is down")) });
     await anna.online();

@@ -30,15 +30,20 @@ const readme = readFileSync(`${cwd}/node_modules/eider-client/README.md`, "utf8"
 test("the first example runs, and the second time without a password", async () => {
   const accounts = await Promise.all(["anna", "bert"].map((name) => server.addUser(name)));
   writeFileSync(`${cwd}/hello.mjs`, readme.match(/```js\n(.*?)```/s)[1]);
-  const hello = (env) => inProject("node", ["hello.mjs", `ws://127.0.0.1:${server.port}/ws`, ...accounts], env);
+  const hello = (env) =>
+    inProject("node", ["hello.mjs", `ws://127.0.0.1:${server.port}/ws`, ...accounts], env);
   assert.match(await hello({ PASSWORD }), /anna@localhost: Hello! \(sent\)/);
   assert.match(await hello({ PASSWORD: undefined }), /(anna@localhost: Hello! \(sent\)\n){2}/);
   assert.deepEqual(await archivedTexts(server, accounts[1]), ["Hello!", "Hello!"]);
 });
 
 test("the React example builds with strict TypeScript, and renders", async (t) => {
-  writeFileSync(`${cwd}/app.tsx`, `${readme.match(/```tsx\n(.*?)```/s)[1]}export { fileStore } from "eider-client/node";`);
-  const options = "--strict --skipDefaultLibCheck --jsx react-jsx --module nodenext --target es2022 app.tsx";
+  writeFileSync(
+    `${cwd}/app.tsx`,
+    `${readme.match(/```tsx\n(.*?)```/s)[1]}export { fileStore } from "eider-client/node";`,
+  );
+  const options =
+    "--strict --skipDefaultLibCheck --jsx react-jsx --module nodenext --target es2022 app.tsx";
   await inProject(`${tools}/library/node_modules/.bin/tsc`, options.split(" "));
 
   const [carla] = await people(t, server, "carla");
@@ -46,7 +51,9 @@ test("the React example builds with strict TypeScript, and renders", async (t) =
   const { List } = await import(`${cwd}/app.js`);
   const { createElement } = await import(`${cwd}/node_modules/react/index.js`);
   const { renderToString } = await import(`${cwd}/node_modules/react-dom/server.node.js`);
-  await eventually(() => assert.match(renderToString(createElement(List, { chat: carla.chat })), /Buy milk/));
+  await eventually(() =>
+    assert.match(renderToString(createElement(List, { chat: carla.chat })), /Buy milk/),
+  );
 });
 
 test("it loads by require with its types, and lets a server that renders a page exit", async () => {
@@ -60,12 +67,19 @@ test("it loads by require with its types, and lets a server that renders a page 
   );
   const options = "--strict --skipDefaultLibCheck --module node16 --target es2022 render.cts";
   await inProject(`${tools}/library/node_modules/.bin/tsc`, options.split(" "));
-  assert.equal(await inProject("timeout", ["60", "node", "render.cjs"]), "function 2 eu.siacs.conversations.axolotl\n");
+  assert.equal(
+    await inProject("timeout", ["60", "node", "render.cjs"]),
+    "function 2 eu.siacs.conversations.axolotl\n",
+  );
 });
 
 test("it chats under Jest, in Node.js and in jsdom", async () => {
   const address = await server.addUser("jest");
-  const options = JSON.stringify({ url: `ws://127.0.0.1:${server.port}/ws`, address, password: PASSWORD });
+  const options = JSON.stringify({
+    url: `ws://127.0.0.1:${server.port}/ws`,
+    address,
+    password: PASSWORD,
+  });
   for (const environment of ["node", "jsdom"]) {
     writeFileSync(
       `${cwd}/${environment}.test.cjs`,
@@ -78,7 +92,11 @@ test("it chats under Jest, in Node.js and in jsdom", async () => {
       }, 120000);`,
     );
   }
-  await inProject(`${tools}/library/node_modules/.bin/jest`, ["--runInBand", "--no-watchman", "--testRegex=test.cjs$"]);
+  await inProject(`${tools}/library/node_modules/.bin/jest`, [
+    "--runInBand",
+    "--no-watchman",
+    "--testRegex=test.cjs$",
+  ]);
   assert.deepEqual((await archivedTexts(server, address)).sort(), ["jsdom 🎉", "node 🎉"]);
 });
 

@@ -9,7 +9,12 @@ import { decryptText } from "../../web/client/omemo/envelope.js";
 import { decryptFile, splitLink } from "../../web/client/omemo/files.js";
 import { bundleOf, Picomemo } from "../../web/client/omemo/picomemo.js";
 import { readKeyMessage } from "../../web/client/omemo/protobuf.js";
-import { decryptKey, encryptKey, SKIPPED_MAX, startSession } from "../../web/client/omemo/sessions.js";
+import {
+  decryptKey,
+  encryptKey,
+  SKIPPED_MAX,
+  startSession,
+} from "../../web/client/omemo/sessions.js";
 import { scratch } from "./support/servers.js";
 
 const picomemo = await Picomemo.load();
@@ -47,7 +52,10 @@ class Side {
   read({ bytes, isExchange }, module = picomemo) {
     const message = readKeyMessage(bytes, isExchange);
     if (!message) return "malformed";
-    const result = decryptKey(module, this.keys, this.sessions, message, { time: ++time, skipsMax: SKIPPED_MAX });
+    const result = decryptKey(module, this.keys, this.sessions, message, {
+      time: ++time,
+      skipsMax: SKIPPED_MAX,
+    });
     if (typeof result === "string") return result;
     this.sessions = result.sessions;
     return KEY.equals(result.key);
@@ -55,18 +63,32 @@ class Side {
 }
 
 const pair = () => stores.map((store) => new Side(store));
-const varint = (value) => (value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))]);
+const varint = (value) =>
+  value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))];
 const field = (number, value) =>
-  typeof value === "number" ? [number * 8, ...varint(value)] : [number * 8 + 2, ...varint(value.length), ...value];
+  typeof value === "number"
+    ? [number * 8, ...varint(value)]
+    : [number * 8 + 2, ...varint(value.length), ...value];
 const mac = (key, ...parts) => createHmac("sha256", key).update(Buffer.concat(parts)).digest();
 
 /** A chain's first message, as libsignal's format has it. */
 function craft({ from, to, ratchetKey, chainKey = ZEROS, counter = 0, previous = 0 }) {
-  const keys = Buffer.from(hkdfSync("sha256", mac(chainKey, Buffer.of(1)), ZEROS, "WhisperMessageKeys", 80));
+  const keys = Buffer.from(
+    hkdfSync("sha256", mac(chainKey, Buffer.of(1)), ZEROS, "WhisperMessageKeys", 80),
+  );
   const cipher = createCipheriv("aes-256-cbc", keys.subarray(0, 32), keys.subarray(64));
   const ciphertext = Buffer.concat([cipher.update(KEY), cipher.final()]);
-  const body = Buffer.of(0x33, ...field(1, ratchetKey), ...field(2, counter), ...field(3, previous), ...field(4, ciphertext));
-  const tag = mac(keys.subarray(32, 64), from.bundle.identity, to.bundle.identity, body).subarray(0, 8);
+  const body = Buffer.of(
+    0x33,
+    ...field(1, ratchetKey),
+    ...field(2, counter),
+    ...field(3, previous),
+    ...field(4, ciphertext),
+  );
+  const tag = mac(keys.subarray(32, 64), from.bundle.identity, to.bundle.identity, body).subarray(
+    0,
+    8,
+  );
   return { bytes: Buffer.concat([body, tag]), isExchange: false };
 }
 
@@ -74,8 +96,16 @@ test("a key exchange that is forged from public keys alone is refused", () => {
   const [anna, bert] = pair();
   const inner = craft({ from: anna, to: bert, ratchetKey: [5, ...ZEROS] }).bytes;
   const { preKeys, signedPreKey } = bert.bundle;
-  const fields = [field(1, preKeys[0].id), field(2, preKeys[1].key), field(3, anna.bundle.identity), field(4, inner)];
-  const forged = { bytes: Buffer.of(0x33, ...fields.flat(), ...field(6, signedPreKey.id)), isExchange: true };
+  const fields = [
+    field(1, preKeys[0].id),
+    field(2, preKeys[1].key),
+    field(3, anna.bundle.identity),
+    field(4, inner),
+  ];
+  const forged = {
+    bytes: Buffer.of(0x33, ...fields.flat(), ...field(6, signedPreKey.id)),
+    isExchange: true,
+  };
   assert.equal(bert.read(forged), "broken");
   assert.deepEqual(bert.sessions, []);
   assert.equal(bert.read(forged, unguarded), true);
@@ -98,12 +128,16 @@ test("a length that would make picomemo's parser loop never reaches it", async (
   const start = bytes.lastIndexOf(4 * 8 + 2, 80);
   const wrapped = Buffer.of(...bytes.subarray(0, start), ...field(4, looping));
   assert.equal(anna.read({ bytes: looping, isExchange: false }), "malformed");
-  for (const bytes of [looping, wrapped]) assert.equal(bert.read({ bytes, isExchange: true }), "malformed");
+  for (const bytes of [looping, wrapped])
+    assert.equal(bert.read({ bytes, isExchange: true }), "malformed");
 
   const message = { bytes: wrapped, ratchetKey: ZEROS, previousCounter: 0, exchange: {} };
   const victim = await Picomemo.load();
-  const unchecked = () => victim.decrypt({ store: stores[1], session: "" }, message, { hasChain: () => true });
-  assert.throws(() => runInNewContext("unchecked()", { unchecked }, { timeout: 300 }), { code: "ERR_SCRIPT_EXECUTION_TIMEOUT" });
+  const unchecked = () =>
+    victim.decrypt({ store: stores[1], session: "" }, message, { hasChain: () => true });
+  assert.throws(() => runInNewContext("unchecked()", { unchecked }, { timeout: 300 }), {
+    code: "ERR_SCRIPT_EXECUTION_TIMEOUT",
+  });
 });
 
 test("a huge counter is refused, also after a ratchet step", () => {
@@ -113,10 +147,16 @@ test("a huge counter is refused, also after a ratchet step", () => {
   bert.read(first);
   const known = [5, ...readKeyMessage(first.bytes, true).ratchetKey];
   for (const ratchetKey of [known, anna.bundle.preKeys[0].key]) {
-    assert.equal(bert.read(craft({ from: anna, to: bert, ratchetKey, counter: 2 ** 31 })), "too-far");
+    assert.equal(
+      bert.read(craft({ from: anna, to: bert, ratchetKey, counter: 2 ** 31 })),
+      "too-far",
+    );
   }
   for (const previous of [2 ** 31, 2 ** 32 - 1]) {
-    assert.equal(bert.read(craft({ from: anna, to: bert, ratchetKey: anna.bundle.preKeys[0].key, previous })), "too-far");
+    assert.equal(
+      bert.read(craft({ from: anna, to: bert, ratchetKey: anna.bundle.preKeys[0].key, previous })),
+      "too-far",
+    );
   }
   assert.deepEqual(bert.sessions[0].skipped, []);
 });
@@ -132,7 +172,9 @@ test("a damaged or shortened message never yields another key", () => {
   ]) {
     const { sessions } = reader;
     for (let position = 0; position < message.bytes.length; position += position < 8 ? 1 : 5) {
-      const flipped = message.bytes.map((byte, index) => (index === position ? byte ^ (1 << (index % 8)) : byte));
+      const flipped = message.bytes.map((byte, index) =>
+        index === position ? byte ^ (1 << (index % 8)) : byte,
+      );
       for (const bytes of [flipped, message.bytes.subarray(0, position)]) {
         // An exchange has fields that an established session ignores.
         assert.notEqual(reader.read({ ...message, bytes }), false);
@@ -191,5 +233,8 @@ test("old apps' texts and files, with 16-byte IVs, are read", async () => {
 
   const link = `aesgcm://example.org/a%E2%80%AE.svg#${iv.toString("hex")}${KEY.toString("hex")}`;
   assert.equal(String(Buffer.from(await decryptFile(link, encrypt(KEY)))), "old");
-  assert.deepEqual(splitLink(`${link}\ndata:image/jpeg,AAAA`), { text: "", file: { name: "a.svg", url: link } });
+  assert.deepEqual(splitLink(`${link}\ndata:image/jpeg,AAAA`), {
+    text: "",
+    file: { name: "a.svg", url: link },
+  });
 });

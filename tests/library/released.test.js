@@ -5,7 +5,15 @@ import { describe, test } from "node:test";
 import { fileStore } from "../../web/client/src/stores/file.js";
 import * as last from "./released/last.js";
 import { launchChromium, serveLibrary } from "./support/chromium.js";
-import { archivedTexts, deviceOf, equals, library, people, REPOSITORY, WebSocket } from "./support/devices.js";
+import {
+  archivedTexts,
+  deviceOf,
+  equals,
+  library,
+  people,
+  REPOSITORY,
+  WebSocket,
+} from "./support/devices.js";
 import { Proxy } from "./support/proxy.js";
 import { Eider, PASSWORD, run, scratch } from "./support/servers.js";
 
@@ -20,10 +28,12 @@ async function compile(name, text, directory) {
   mkdirSync(`${cwd}/node_modules`);
   symlinkSync(directory, `${cwd}/node_modules/eider-client`);
   writeFileSync(`${cwd}/${name}`, text);
-  const options = "--strict --noEmit --skipDefaultLibCheck --module nodenext --target es2022".split(" ");
-  await run(`${REPOSITORY}/target/tools/library/node_modules/.bin/tsc`, [...options, name], { cwd }).catch((error) =>
-    assert.fail(`with ${directory}: ${error.stdout || error}`),
+  const options = "--strict --noEmit --skipDefaultLibCheck --module nodenext --target es2022".split(
+    " ",
   );
+  await run(`${REPOSITORY}/target/tools/library/node_modules/.bin/tsc`, [...options, name], {
+    cwd,
+  }).catch((error) => assert.fail(`with ${directory}: ${error.stdout || error}`));
 }
 
 /** It also runs in the browser. The recorded token is of another server, so the first client only reads. */
@@ -38,10 +48,15 @@ async function openStore(createChat, { deadUrl, ...options }, password) {
   };
   await offline.close();
 
-  const rewriteUploadUrl = (url) => url.replace(/^https:\/\/[^/]+/, `http://${new URL(options.url).host}`);
+  const rewriteUploadUrl = (url) =>
+    url.replace(/^https:\/\/[^/]+/, `http://${new URL(options.url).host}`);
   for (let starts = 0; starts < 2; starts++) {
     const chat = createChat({ ...options, password, rewriteUploadUrl });
-    while (chat.status.get().state === "connecting" || chat.unsent.get().some(({ state }) => state === "queued")) await pause();
+    while (
+      chat.status.get().state === "connecting" ||
+      chat.unsent.get().some(({ state }) => state === "queued")
+    )
+      await pause();
     await chat.close();
   }
   return found;
@@ -75,10 +90,13 @@ const STORES = {
           request.onupgradeneeded = () => {
             for (const [table, values] of Object.entries(tables)) {
               const store = request.result.createObjectStore(table);
-              for (const [key, text] of Object.entries(values)) store.put(new TextEncoder().encode(text), key);
+              for (const [key, text] of Object.entries(values))
+                store.put(new TextEncoder().encode(text), key);
             }
           };
-          await new Promise((resolve) => (request.onsuccess = () => resolve(request.result.close())));
+          await new Promise(
+            (resolve) => (request.onsuccess = () => resolve(request.result.close())),
+          );
         }
       },
       readJson(`${directory}/indexed-db.json`),
@@ -91,10 +109,16 @@ const STORES = {
 describe("released versions", { concurrency: 3 }, () => {
   test("a program for the last release's API compiles against that and the current one", async () => {
     const program = readFileSync(`${REPOSITORY}/tests/library/released/program.ts`, "utf8");
-    for (const directory of [last.directory, CURRENT]) await compile("program.mts", program, directory);
+    for (const directory of [last.directory, CURRENT])
+      await compile("program.mts", program, directory);
 
-    const declarations = readFileSync(`${last.directory}/api.d.ts`, "utf8").replace(/\/\*\*.*?\*\/|\/\/[^\n]*/gs, "");
-    const names = [...declarations.matchAll(/^(?:export \w+| {4}readonly| {3}) (\w+)/gm)].map((match) => match[1]);
+    const declarations = readFileSync(`${last.directory}/api.d.ts`, "utf8").replace(
+      /\/\*\*.*?\*\/|\/\/[^\n]*/gs,
+      "",
+    );
+    const names = [...declarations.matchAll(/^(?:export \w+| {4}readonly| {3}) (\w+)/gm)].map(
+      (match) => match[1],
+    );
     assert.ok(names.length > 150);
     assert.deepEqual(
       names.filter((name) => !new RegExp(`\\b${name}\\b`).test(program)),
@@ -105,7 +129,9 @@ describe("released versions", { concurrency: 3 }, () => {
 
   test("the last release's library chats with the current one", async (t) => {
     const [bert] = await people(t, server, "bert");
-    const anna = await (await deviceOf(t, { server, address: await server.addUser("old") }, { library: last.library })).online();
+    const anna = await (
+      await deviceOf(t, { server, address: await server.addUser("old") }, { library: last.library })
+    ).online();
     const group = await anna.chat.groups.create({ name: "Trip", members: [bert.address] });
     await equals(() => bert.chat.groups.invitations.get().length, 1);
     await bert.chat.groups.join(group);
@@ -119,13 +145,24 @@ describe("released versions", { concurrency: 3 }, () => {
         [group, group],
       ]) {
         const text = `from ${writer.address}`;
-        await writer.with(to).edit(await writer.say(to, "typo", { file: new File(["content"], "a.txt") }), text);
+        await writer
+          .with(to)
+          .edit(await writer.say(to, "typo", { file: new File(["content"], "a.txt") }), text);
         const message = await reader.sees(from, text);
-        assert.deepEqual([message.sender, message.file.name, message.isEdited], [writer.address, "a.txt", true]);
-        await equals(() => [reader.summary(from).latest.text, reader.summary(from).unread], [text, 1]);
+        assert.deepEqual(
+          [message.sender, message.file.name, message.isEdited],
+          [writer.address, "a.txt", true],
+        );
+        await equals(
+          () => [reader.summary(from).latest.text, reader.summary(from).unread],
+          [text, 1],
+        );
         reader.with(from).markRead(message);
         await reader.with(from).setReactions(message, ["👍"]);
-        await equals(() => [reader.summary(from).unread, writer.messages(to).at(-1).reactions[0].emoji], [0, "👍"]);
+        await equals(
+          () => [reader.summary(from).unread, writer.messages(to).at(-1).reactions[0].emoji],
+          [0, "👍"],
+        );
         if (to !== group) await equals(() => writer.messages(to).at(-1).state, "read");
       }
     }
@@ -135,7 +172,11 @@ describe("released versions", { concurrency: 3 }, () => {
 
   test("an upgraded app stays logged in, and does not repeat the message that was on its way", async (t) => {
     const [bert] = await people(t, server, "bert");
-    const anna = await deviceOf(t, { server, address: await server.addUser("upgraded") }, { library: last.library });
+    const anna = await deviceOf(
+      t,
+      { server, address: await server.addUser("upgraded") },
+      { library: last.library },
+    );
     await anna.say(bert, "one");
     anna.intercept = (frame) => void (frame.includes("<body>two<") && anna.proxy.stall("down"));
     await Promise.all(["two", "three"].map((text) => anna.with(bert).send({ text })));
@@ -149,7 +190,8 @@ describe("released versions", { concurrency: 3 }, () => {
   });
 
   const releases = readdirSync(RELEASED).filter((name) => name.endsWith("-library"));
-  test("the last release's stores are recorded", () => assert.ok(releases.includes(`${last.commit}-library`)));
+  test("the last release's stores are recorded", () =>
+    assert.ok(releases.includes(`${last.commit}-library`)));
 
   test("recorded stores open, and their waiting messages are sent once", async (t) => {
     for (const [index, release] of releases.entries()) {
@@ -164,12 +206,19 @@ describe("released versions", { concurrency: 3 }, () => {
             deadUrl: dead.url,
             address,
           });
-          assert.deepEqual(found, { unsent: ["queued", "queued"], draft: "Unfinished", invitations: ["Trip"] });
+          assert.deepEqual(found, {
+            unsent: ["queued", "queued"],
+            draft: "Unfinished",
+            invitations: ["Trip"],
+          });
 
           const [text, file, ...others] = await archivedTexts(own, address);
           assert.deepEqual([text, file.split("\n")[0], others], ["Waiting 🎉", "Look", []]);
           const { pathname } = new URL(file.split("\n")[1]);
-          assert.equal(await (await fetch(`http://127.0.0.1:${own.port}${pathname}`)).text(), "content");
+          assert.equal(
+            await (await fetch(`http://127.0.0.1:${own.port}${pathname}`)).text(),
+            "content",
+          );
         });
       }
     }

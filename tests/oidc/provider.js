@@ -8,7 +8,8 @@ import Provider from "oidc-provider";
 const { PORT, CONTROL_PORT, CLIENT_SECRET, AUDIENCE } = process.env;
 const ISSUER = `http://localhost:${PORT}`;
 const LIFETIME_SECONDS = 3600;
-const FORM = "<!DOCTYPE html><title>Example Ltd</title><link rel='icon' href='data:,'><form method='post'><input name='user'><button>Go</button></form>";
+const FORM =
+  "<!DOCTYPE html><title>Example Ltd</title><link rel='icon' href='data:,'><form method='post'><input name='user'><button>Go</button></form>";
 
 /** The subjects that are disabled. A subject is a user name, with a suffix such as `#2` for another person of that name. */
 const disabled = new Set();
@@ -17,7 +18,10 @@ let state = "up";
 
 /** Exporting a key after generating it can deadlock Node.js, so it is generated as a JWK. @param {string} kid */
 function newKey(kid, type = "ec", options = { namedCurve: "P-256" }) {
-  return { ...generateKeyPairSync(type, { ...options, privateKeyEncoding: { format: "jwk" } }).privateKey, kid };
+  return {
+    ...generateKeyPairSync(type, { ...options, privateKeyEncoding: { format: "jwk" } }).privateKey,
+    kid,
+  };
 }
 /** Only the first key is published, until the test rotates them. */
 const keys = [newKey("first"), newKey("second")];
@@ -26,7 +30,11 @@ const rsa = newKey("rsa", "rsa", { modulusLength: 2048 });
 /** The claims that a test has set, by subject. */
 const described = new Map();
 /** @param {string} subject */
-const claims = (subject) => ({ sub: subject, preferred_username: subject.split("#")[0], ...described.get(subject) });
+const claims = (subject) => ({
+  sub: subject,
+  preferred_username: subject.split("#")[0],
+  ...described.get(subject),
+});
 
 const stored = new Map();
 /** The provider's storage, which outlives a rotation of the keys. @param {string} model */
@@ -36,9 +44,11 @@ function adapter(model) {
     upsert: async (id, payload) => void stored.set(`${model}:${id}`, payload),
     find: async (id) => stored.get(`${model}:${id}`),
     findByUid: async (uid) => all().find(([, one]) => one.uid === uid)?.[1],
-    consume: async (id) => void (stored.get(`${model}:${id}`).consumed = Math.floor(Date.now() / 1000)),
+    consume: async (id) =>
+      void (stored.get(`${model}:${id}`).consumed = Math.floor(Date.now() / 1000)),
     destroy: async (id) => void stored.delete(`${model}:${id}`),
-    revokeByGrantId: async (id) => all().forEach(([key, one]) => one.grantId === id && stored.delete(key)),
+    revokeByGrantId: async (id) =>
+      all().forEach(([key, one]) => one.grantId === id && stored.delete(key)),
   };
 }
 
@@ -46,24 +56,31 @@ function adapter(model) {
 function newProvider() {
   const provider = new Provider(ISSUER, {
     adapter,
-    clients: [{
-      client_id: "eider",
-      client_secret: CLIENT_SECRET,
-      grant_types: ["authorization_code", "refresh_token"],
-      redirect_uris: ["https://localhost/account"],
-    }],
+    clients: [
+      {
+        client_id: "eider",
+        client_secret: CLIENT_SECRET,
+        grant_types: ["authorization_code", "refresh_token"],
+        redirect_uris: ["https://localhost/account"],
+      },
+    ],
     claims: { profile: ["preferred_username", "name", "groups"], email: ["email"] },
     cookies: { keys: ["tests"] },
     extraTokenClaims: (_, token) => claims(token.accountId),
     features: { devInteractions: { enabled: false } },
-    findAccount: (_, accountId) => (disabled.has(accountId) ? undefined : { accountId, claims: () => claims(accountId) }),
+    findAccount: (_, accountId) =>
+      disabled.has(accountId) ? undefined : { accountId, claims: () => claims(accountId) },
     jwks: { keys: [keys[0], rsa] },
     pkce: { required: () => true },
     rotateRefreshToken: true,
   });
   // The ports of test servers are not known in advance.
-  provider.Client.prototype.redirectUriAllowed = (uri) => /^https?:\/\/(localhost|127\.[\d.]+):\d+\/(account|console\/login)$/.test(uri);
-  provider.on("grant.success", (context) => void (counts.refreshed += context.oidc.params.grant_type === "refresh_token"));
+  provider.Client.prototype.redirectUriAllowed = (uri) =>
+    /^https?:\/\/(localhost|127\.[\d.]+):\d+\/(account|console\/login)$/.test(uri);
+  provider.on(
+    "grant.success",
+    (context) => void (counts.refreshed += context.oidc.params.grant_type === "refresh_token"),
+  );
   return provider;
 }
 let provider = newProvider();
@@ -73,10 +90,14 @@ async function interact(request, response) {
   const { params } = await provider.interactionDetails(request, response);
   if (request.method === "GET") return response.setHeader("content-type", "text/html").end(FORM);
   const accountId = new URLSearchParams(await text(request)).get("user");
-  if (disabled.has(accountId)) return provider.interactionFinished(request, response, { error: "access_denied" });
+  if (disabled.has(accountId))
+    return provider.interactionFinished(request, response, { error: "access_denied" });
   const grant = new provider.Grant({ accountId, clientId: "eider" });
   grant.addOIDCScope(params.scope);
-  return provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
+  return provider.interactionFinished(request, response, {
+    login: { accountId },
+    consent: { grantId: await grant.save() },
+  });
 }
 
 createServer((request, response) => {
@@ -104,24 +125,45 @@ const commands = {
   /** An access token for XMPP, as the provider issues it (RFC 9068). */
   async token({ subject, seconds }) {
     const client = await provider.Client.find("eider");
-    const settings = { audience: AUDIENCE, accessTokenFormat: "jwt", jwt: { sign: { alg: "ES256" } }, scope: "" };
+    const settings = {
+      audience: AUDIENCE,
+      accessTokenFormat: "jwt",
+      jwt: { sign: { alg: "ES256" } },
+      scope: "",
+    };
     const resourceServer = new provider.ResourceServer(AUDIENCE, settings);
-    return new provider.AccessToken({ accountId: subject, client, resourceServer, expiresIn: seconds }).save();
+    return new provider.AccessToken({
+      accountId: subject,
+      client,
+      resourceServer,
+      expiresIn: seconds,
+    }).save();
   },
   /** Such a token for anna, but with other claims, another header or the key that is not published. */
   forge({ header = {}, next = false, ...other }) {
     const iat = Math.floor(Date.now() / 1000);
-    const payload = { ...claims("anna"), iss: ISSUER, aud: AUDIENCE, iat, exp: iat + LIFETIME_SECONDS, ...other };
+    const payload = {
+      ...claims("anna"),
+      iss: ISSUER,
+      aud: AUDIENCE,
+      iat,
+      exp: iat + LIFETIME_SECONDS,
+      ...other,
+    };
     if (header.alg === "none") return new UnsecuredJWT(payload).encode();
     const key = header.alg?.startsWith("PS") ? rsa : keys[Number(next)];
     const secret = header.alg === "HS256" ? Buffer.from(key.x, "base64url") : key;
-    return new SignJWT(payload).setProtectedHeader({ alg: "ES256", kid: key.kid, ...header }).sign(secret);
+    return new SignJWT(payload)
+      .setProtectedHeader({ alg: "ES256", kid: key.kid, ...header })
+      .sign(secret);
   },
   /** Does what a browser does at the provider, and returns the URL to which it is sent back. */
   async browse({ url, subject }) {
     const cookies = new Map();
     while (url.startsWith(ISSUER)) {
-      const form = url.includes("/interaction/") ? { method: "POST", body: new URLSearchParams({ user: subject }) } : {};
+      const form = url.includes("/interaction/")
+        ? { method: "POST", body: new URLSearchParams({ user: subject }) }
+        : {};
       const headers = { cookie: [...cookies.values()].join("; ") };
       const response = await fetch(url, { ...form, headers, redirect: "manual" });
       // Debian 12's Node.js has no getSetCookie().

@@ -19,14 +19,25 @@ const characters = ({ emoji }) => emoji.replace(/^(\p{Emoji_Presentation})\uFE0F
 /** @param {EmojiWithSkins} entry */
 function row(entry) {
     const words = (entry.tags ?? []).filter((tag) => !entry.label.includes(tag));
-    const skins = (entry.skins ?? []).filter(({ tone, version }) => typeof tone === 'number' && version <= VERSION_MAX);
-    return JSON.stringify([characters(entry), entry.label, words.join(' '), ...skins.map(characters)]);
+    const skins = (entry.skins ?? []).filter(
+        ({ tone, version }) => typeof tone === 'number' && version <= VERSION_MAX,
+    );
+    return JSON.stringify([
+        characters(entry),
+        entry.label,
+        words.join(' '),
+        ...skins.map(characters),
+    ]);
 }
 
 for (const language of LANGUAGES) {
     /** @type {EmojiWithSkins[]} */
-    const all = JSON.parse(await readFile(`node_modules/emojibase-data/${language}/data.json`, 'utf8'));
-    const supported = all.filter(({ version }) => version <= VERSION_MAX).sort((one, other) => one.order - other.order);
+    const all = JSON.parse(
+        await readFile(`node_modules/emojibase-data/${language}/data.json`, 'utf8'),
+    );
+    const supported = all
+        .filter(({ version }) => version <= VERSION_MAX)
+        .sort((one, other) => one.order - other.order);
     const tabs = GROUPS.map((tab) => supported.filter(({ group }) => group === tab).map(row));
     await writeFile(`emoji-${language}.json`, `[${tabs.map((rows) => `[${rows}]`).join(',\n')}]\n`);
 }

@@ -19,7 +19,4 @@ resumeLogin();
 const [login] = await Promise.all([handedOver, settingsLoaded, loadLanguage()]);
 if (login) await acceptHandedOverLogin(login);
 document.body.replaceChildren();
-render(
-    html`<${App} />`,
-    document.body,
-);
+render(html`<${App} />`, document.body);

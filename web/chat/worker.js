@@ -16,13 +16,15 @@ const worker = /** @type {Scope} */ (/** @type {unknown} */ (self));
 async function show({ type, tag, title, body, chat, chat_type, badge }) {
     const silent = type === 'edit' || type === 'retraction';
     // An invitation comes from a room that the user has not joined yet.
-    const data = chat && type !== 'invitation' ? { jid: chat, isRoom: chat_type === 'groupchat' } : null;
+    const data =
+        chat && type !== 'invitation' ? { jid: chat, isRoom: chat_type === 'groupchat' } : null;
     const options = { body, tag, silent, renotify: !silent, icon: 'icon.png', data };
     await worker.registration.showNotification(title ?? location.hostname, options);
     // Safari does not replace a notification by its tag, and those of an open page have another tag.
     // Chromium can lose the new one if the old one is closed first.
     for (const shown of await worker.registration.getNotifications().catch(() => [])) {
-        if (shown.tag === tag ? shown.body !== body : data && shown.data?.jid === chat) shown.close();
+        if (shown.tag === tag ? shown.body !== body : data && shown.data?.jid === chat)
+            shown.close();
     }
     if (badge !== undefined) await navigator.setAppBadge?.(badge);
 }
@@ -42,7 +44,9 @@ async function openPage(chat) {
     const pages = await worker.clients.matchAll({ includeUncontrolled: true });
     const page = pages.find(({ url }) => [scope, `${scope}classic`].includes(url.split(/[?#]/)[0]));
     if (!page) {
-        const route = chat ? `#${new URLSearchParams({ [chat.isRoom ? 'room' : 'chat']: chat.jid })}` : '';
+        const route = chat
+            ? `#${new URLSearchParams({ [chat.isRoom ? 'room' : 'chat']: chat.jid })}`
+            : '';
         return worker.clients.openWindow(scope + route);
     }
     if (chat) page.postMessage(chat);

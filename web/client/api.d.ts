@@ -77,7 +77,9 @@ export interface Chat {
     /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
     readonly unread: Live<number>;
     /** The messages and changes in this device's outbox, including failed ones. */
-    readonly unsent: Live<readonly { conversation: string; state: Message['state']; error?: Reason }[]>;
+    readonly unsent: Live<
+        readonly { conversation: string; state: Message['state']; error?: Reason }[]
+    >;
     /** Returns the same object for the same address, and makes no request. */
     conversation(address: string): Conversation;
     /**
@@ -208,11 +210,18 @@ export interface Conversation {
      * outlasts the original. Of any other, the URL is sent. An encrypted message needs `mayBeUnencrypted` for a conversation
      * that is not encrypted.
      */
-    forward(message: Message, options?: SendOptions & { mayBeUnencrypted?: boolean }): Promise<string>;
+    forward(
+        message: Message,
+        options?: SendOptions & { mayBeUnencrypted?: boolean },
+    ): Promise<string>;
     /** Without `mentions`, those remain whose names are still in the text. */
     edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
     /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
-    setReactions(message: Message, emojis: readonly string[], options?: { mayBeUnencrypted?: boolean }): Promise<void>;
+    setReactions(
+        message: Message,
+        emojis: readonly string[],
+        options?: { mayBeUnencrypted?: boolean },
+    ): Promise<void>;
     /** The server then also deletes the message's file, unless another of the user's messages has it. */
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. */
@@ -283,7 +292,14 @@ export interface Message {
     /** A change of the members of a group that announces them. Such a message has no sender and no content. */
     event?: { type: 'joined' | 'left' | 'removed'; address?: string };
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
-    replyTo?: { id: string; key?: string; text: string; file?: Message['file']; isRetracted?: boolean; isEncrypted?: boolean };
+    replyTo?: {
+        id: string;
+        key?: string;
+        text: string;
+        file?: Message['file'];
+        isRetracted?: boolean;
+        isEncrypted?: boolean;
+    };
     /** In the order of the text, and without overlaps. */
     mentions: readonly Mention[];
     /** `senders` has addresses, or nicknames in a group. */
@@ -338,7 +354,11 @@ export interface People {
     block(address: string): Promise<void>;
     unblock(address: string): Promise<void>;
     /** Reports a message to the administrators, and blocks its sender. `includesText` lets them read an encrypted one. */
-    report(message: Message, reason: 'spam' | 'abuse', options?: { includesText?: boolean }): Promise<void>;
+    report(
+        message: Message,
+        reason: 'spam' | 'abuse',
+        options?: { includesText?: boolean },
+    ): Promise<void>;
     /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
     find(words: string): Promise<{ address: string; name?: string }[]>;
     /** The profile of a person, or the picture of a group. It is cached for five minutes. */
@@ -390,7 +410,9 @@ export interface GroupRights {
 }
 
 export interface Groups {
-    readonly invitations: Live<readonly { group: string; name?: string; from: string; reason?: string }[]>;
+    readonly invitations: Live<
+        readonly { group: string; name?: string; from: string; reason?: string }[]
+    >;
     /** Creates a private group, invites the members, and returns its address. */
     create(options: { name: string; members?: readonly string[] }): Promise<string>;
     /** Joins on all of the user's devices. This also accepts an invitation. */
@@ -416,7 +438,11 @@ export interface Groups {
     /** Decides whether somebody who is present may write. */
     setVoice(group: string, nickname: string, hasVoice: boolean): Promise<void>;
     /** The same for a member, who can be absent if the group is on Eider 0.5 or newer. */
-    setMuted(group: string, member: Pick<Member, 'address' | 'nickname'>, isMuted: boolean): Promise<void>;
+    setMuted(
+        group: string,
+        member: Pick<Member, 'address' | 'nickname'>,
+        isMuted: boolean,
+    ): Promise<void>;
     /** Retracts somebody else's message, as a moderator. */
     moderate(message: Message, reason?: string): Promise<void>;
 }
@@ -448,9 +474,16 @@ export interface PubsubItem {
 /** `service` defaults to the host's pubsub service. */
 export interface Pubsub {
     /** Returns the item's id. A missing node is created. */
-    publish(node: string, payload: XmlElement, options?: { id?: string; service?: string }): Promise<string>;
+    publish(
+        node: string,
+        payload: XmlElement,
+        options?: { id?: string; service?: string },
+    ): Promise<string>;
     /** The node's newest 100 items, the oldest first. They are read again after a reconnection. */
-    open(node: string, options?: { service?: string }): Promise<Live<readonly PubsubItem[]> & { close(): Promise<void> }>;
+    open(
+        node: string,
+        options?: { service?: string },
+    ): Promise<Live<readonly PubsubItem[]> & { close(): Promise<void> }>;
 }
 
 export interface XmlElement {
@@ -462,12 +495,18 @@ export interface XmlElement {
 export interface Store {
     get(key: string): Promise<Uint8Array | undefined>;
     /** Replaces a value atomically, and resolves once that is durable. `undefined` stands for a missing key. */
-    update(key: string, change: (value: Uint8Array | undefined) => Uint8Array | undefined): Promise<void>;
+    update(
+        key: string,
+        change: (value: Uint8Array | undefined) => Uint8Array | undefined,
+    ): Promise<void>;
     /**
      * Only for a store that several clients use at once. Reserves the lowest number from 1 that no other client has, and
      * reports the keys that the others change.
      */
-    share?(account: string, onChange: (key: string) => void): Promise<{ tab: number; close(): void }>;
+    share?(
+        account: string,
+        onChange: (key: string) => void,
+    ): Promise<{ tab: number; close(): void }>;
     /** Runs `work` while no other client of the store holds this lock. Encryption needs it in a store that has `share`. */
     lock?<T>(name: string, work: () => Promise<T>): Promise<T>;
 }

@@ -24,14 +24,20 @@ function translate(path, source) {
         .replace(/^import \* as (\w+) from (.*);$/gm, 'const $1 = require($2);')
         .replace(/^import \{([^}]*)\} from (.*);$/gm, (_, names, file) => load(names, file))
         .replace(/^export \{([^}]*)\}(?: from (.*))?;$/gm, (_, names, file) => {
-            exported.push(...pairsIn(names).map(([name, alias = name]) => [alias, file ? alias : name]));
+            exported.push(
+                ...pairsIn(names).map(([name, alias = name]) => [alias, file ? alias : name]),
+            );
             return file ? load(names, file) : '';
         })
-        .replace(/^export ((?:const|class|function|async function) (\w+))/gm, (_, declaration, name) => {
-            exported.push([name, name]);
-            return declaration;
-        });
-    if (/^(import|export)\b/m.test(code)) throw new Error(`${path} has a form of import or export that is not supported.`);
+        .replace(
+            /^export ((?:const|class|function|async function) (\w+))/gm,
+            (_, declaration, name) => {
+                exported.push([name, name]);
+                return declaration;
+            },
+        );
+    if (/^(import|export)\b/m.test(code))
+        throw new Error(`${path} has a form of import or export that is not supported.`);
     return `'use strict'; ${code}\n${exported.map(([alias, name]) => `exports.${alias} = ${name};\n`).join('')}`;
 }
 
@@ -44,9 +50,12 @@ async function write(path, text) {
 await rm('cjs', { force: true, recursive: true });
 const modules = ['index.js'];
 for (const directory of ['omemo', 'src', 'vendor']) {
-    const files = (await readdir(directory, { recursive: true })).filter((path) => path.endsWith('.js'));
+    const files = (await readdir(directory, { recursive: true })).filter((path) =>
+        path.endsWith('.js'),
+    );
     modules.push(...files.map((path) => `${directory}/${path.replaceAll('\\', '/')}`));
 }
 for (const path of modules) await write(path, translate(path, await readFile(path, 'utf8')));
-for (const path of ['api.d.ts', 'node.d.ts', 'omemo.d.ts']) await write(path, await readFile(path, 'utf8'));
+for (const path of ['api.d.ts', 'node.d.ts', 'omemo.d.ts'])
+    await write(path, await readFile(path, 'utf8'));
 await write('package.json', '{ "type": "commonjs" }\n');

@@ -34,7 +34,11 @@ export interface Omemo extends Encryption {
     /** The devices that a person has published. For the user's own address, this device is the first. */
     devices(person: string): Promise<Device[]>;
     /** It rejects with `invalid` if the device has another fingerprint by now. Open timelines keep their `problem`. */
-    setTrust(person: string, device: Pick<Device, 'id' | 'fingerprint'>, trust: Exclude<Trust, 'changed'>): Promise<void>;
+    setTrust(
+        person: string,
+        device: Pick<Device, 'id' | 'fingerprint'>,
+        trust: Exclude<Trust, 'changed'>,
+    ): Promise<void>;
     /** Removes the notices about a person. */
     dismiss(person: string): Promise<void>;
 

@@ -34,13 +34,17 @@ secret = "${jwtSecret}"
 `;
   writeFileSync("data/eider.toml", config);
   const server = spawn(EIDER, [...CONFIG, "serve"], { stdio: "inherit" });
-  server.on("error", (error) => fail(`${error.message}: install Eider, or set EIDER to the path of its binary`));
+  server.on("error", (error) =>
+    fail(`${error.message}: install Eider, or set EIDER to the path of its binary`),
+  );
   server.on("exit", (code) => process.exit(code ?? 1));
   for (const event of ["SIGINT", "SIGTERM", "exit"]) process.on(event, () => server.kill());
   while (spawnSync(EIDER, [...CONFIG, "status"]).status !== 0) await setTimeout(300);
 
   const addToken = ["token", "add", "messenger", "--scope", SCOPES, "--host", "localhost"];
-  const apiToken = remembered("data/api-token", () => execFileSync(EIDER, [...CONFIG, ...addToken], { encoding: "utf8" }));
+  const apiToken = remembered("data/api-token", () =>
+    execFileSync(EIDER, [...CONFIG, ...addToken], { encoding: "utf8" }),
+  );
   const [apiUrl, webUrl] = [API_PORT, WEB_PORT].map((port) => `http://127.0.0.1:${port}`);
   return { host: "localhost", apiUrl, apiToken, webUrl, jwtSecret };
 }
@@ -62,7 +66,10 @@ function fail(message: string): never {
 }
 
 const settings = process.env.CHAT_API_URL ? runningEider() : await localEider();
-writeFileSync("backend/api.d.ts", astToString(await openapiTS(new URL("/api/v1/openapi.json", settings.apiUrl))));
+writeFileSync(
+  "backend/api.d.ts",
+  astToString(await openapiTS(new URL("/api/v1/openapi.json", settings.apiUrl))),
+);
 await build({
   entryPoints: ["web/index.html", "web/style.css", "web/app.ts", "worker/worker.ts"],
   entryNames: "[name]",

@@ -14,7 +14,12 @@ export const quoted = (text) => `'${text.replaceAll("'", "''")}'`;
 
 /** The version of a Debian package in the apps' tree. */
 export const versionOf = (name) =>
-  execFileSync("dpkg-query", [`--root=${env.APPS_ROOT}`, "--show", "--showformat=${source:Upstream-Version}", name]).toString();
+  execFileSync("dpkg-query", [
+    `--root=${env.APPS_ROOT}`,
+    "--show",
+    "--showformat=${source:Upstream-Version}",
+    name,
+  ]).toString();
 
 /** `directories` are created in the home directory. */
 export async function startDesktop(name, directories) {
@@ -23,8 +28,23 @@ export async function startDesktop(name, directories) {
   execFileSync("chown", ["-R", `${NOBODY}:${NOBODY}`, home]);
 
   const log = openSync(`${env.TMPDIR}/${name}.log`, "a");
-  const options = ["-displayfd", "1", "-screen", "0", "1280x900x24", "-nolisten", "tcp", "-nolisten", "unix", "-fbdir", home];
-  const [display] = await once(spawn("Xvfb", options, { stdio: ["ignore", "pipe", log] }).stdout, "data");
+  const options = [
+    "-displayfd",
+    "1",
+    "-screen",
+    "0",
+    "1280x900x24",
+    "-nolisten",
+    "tcp",
+    "-nolisten",
+    "unix",
+    "-fbdir",
+    home,
+  ];
+  const [display] = await once(
+    spawn("Xvfb", options, { stdio: ["ignore", "pipe", log] }).stdout,
+    "data",
+  );
   const variables = {
     PATH: "/usr/sbin:/usr/bin:/sbin:/bin",
     HOME: `/home/${name}`,
@@ -38,26 +58,60 @@ export async function startDesktop(name, directories) {
     GIO_USE_NETWORK_MONITOR: "base",
   };
   const inTree = [`--userspec=${NOBODY}:${NOBODY}`, env.APPS_ROOT];
-  const start = (...words) => spawn("chroot", [...inTree, ...words], { env: variables, stdio: ["ignore", log, log] });
+  const start = (...words) =>
+    spawn("chroot", [...inTree, ...words], { env: variables, stdio: ["ignore", log, log] });
   const run = async (program, ...words) =>
-    (await promisify(execFile)(program, words, { env: variables, uid: NOBODY, gid: NOBODY, timeout: 60_000 })).stdout;
-  const succeeds = (...words) => run(...words).then(() => true, () => false);
+    (
+      await promisify(execFile)(program, words, {
+        env: variables,
+        uid: NOBODY,
+        gid: NOBODY,
+        timeout: 60_000,
+      })
+    ).stdout;
+  const succeeds = (...words) =>
+    run(...words).then(
+      () => true,
+      () => false,
+    );
 
   spawn("openbox", [], { env: { ...variables, HOME: env.HOME }, stdio: "ignore" });
   start("dbus-daemon", "--session", `--address=${variables.DBUS_SESSION_BUS_ADDRESS}`);
-  await until("the bus", () => succeeds("gdbus", "introspect", "--session", "--dest=org.freedesktop.DBus", "--object-path=/"));
+  await until("the bus", () =>
+    succeeds("gdbus", "introspect", "--session", "--dest=org.freedesktop.DBus", "--object-path=/"),
+  );
 
   const self = {
     home,
     start,
     /** Runs SQL in a database in the home directory, and returns the rows. */
-    sql: async (file, sql) => JSON.parse((await run("sqlite3", "-json", "-cmd", ".timeout 30000", `${home}/${file}`, sql)) || "[]"),
+    sql: async (file, sql) =>
+      JSON.parse(
+        (await run("sqlite3", "-json", "-cmd", ".timeout 30000", `${home}/${file}`, sql)) || "[]",
+      ),
     /** Activates an action of a GTK application, as its buttons and menus do. The parameter is a GVariant in text form. */
     activate: (bus, path, action, parameter) =>
-      run("gdbus", "call", "--session", `--dest=${bus}`, `--object-path=${path}`, "--method=org.gtk.Actions.Activate",
-        action, parameter ? `[<${parameter}>]` : "[]", "{}"),
+      run(
+        "gdbus",
+        "call",
+        "--session",
+        `--dest=${bus}`,
+        `--object-path=${path}`,
+        "--method=org.gtk.Actions.Activate",
+        action,
+        parameter ? `[<${parameter}>]` : "[]",
+        "{}",
+      ),
     call: (bus, path, method, ...values) =>
-      run("gdbus", "call", "--session", `--dest=${bus}`, `--object-path=${path}`, `--method=${method}`, ...values),
+      run(
+        "gdbus",
+        "call",
+        "--session",
+        `--dest=${bus}`,
+        `--object-path=${path}`,
+        `--method=${method}`,
+        ...values,
+      ),
     keys: (...keys) => run("xdotool", "key", ...keys),
     async enter(text) {
       await self.type(text);
@@ -65,15 +119,31 @@ export async function startDesktop(name, directories) {
     },
     type: (text) => run("xdotool", "type", text),
     /** Clicks at a point of the window that has the keyboard. */
-    click: (x, y) => run("xdotool", "getactivewindow", "mousemove", "--window", "%1", String(x), String(y), "click", "1"),
+    click: (x, y) =>
+      run(
+        "xdotool",
+        "getactivewindow",
+        "mousemove",
+        "--window",
+        "%1",
+        String(x),
+        String(y),
+        "click",
+        "1",
+      ),
     clipboard: () => run("xclip", "-out", "-selection", "clipboard").catch(() => ""),
     async copy(text) {
-      spawn("xclip", ["-selection", "clipboard"], { env: variables, stdio: ["pipe", log, log] }).stdin.end(text);
+      spawn("xclip", ["-selection", "clipboard"], {
+        env: variables,
+        stdio: ["pipe", log, log],
+      }).stdin.end(text);
       await until("the text is copied", async () => (await self.clipboard()) === text);
     },
     /** Waits until the window with the keyboard has such a title. */
     focuses: (title) =>
-      until(`${name} shows ${title}`, async () => title.test(await run("xdotool", "getactivewindow", "getwindowname").catch(() => ""))),
+      until(`${name} shows ${title}`, async () =>
+        title.test(await run("xdotool", "getactivewindow", "getwindowname").catch(() => "")),
+      ),
     /** Saves a photo, and returns the path by which the app finds it. */
     photo(file) {
       writeFileSync(`${home}/${file}.png`, PHOTO);
@@ -81,7 +151,8 @@ export async function startDesktop(name, directories) {
     },
     /** Saves the screen, if `EIDER_TESTS_SCREENSHOTS` names a directory. */
     screenshot(file) {
-      if (env.EIDER_TESTS_SCREENSHOTS) writeFileSync(`${env.EIDER_TESTS_SCREENSHOTS}/${file}-${name}.png`, screenPicture(home));
+      if (env.EIDER_TESTS_SCREENSHOTS)
+        writeFileSync(`${env.EIDER_TESTS_SCREENSHOTS}/${file}-${name}.png`, screenPicture(home));
     },
   };
   return self;

@@ -7,8 +7,10 @@ const APP = ["im.dino.Dino", "/im/dino/Dino"];
 const DATABASE = ".local/share/dino/dino.db";
 const [OMEMO, READ, COMPLETE] = [2, 2, 0];
 // What the chats show: the latest version of each text, and the files.
-const TEXTS = "content_item item JOIN message ON item.content_type = 1 AND item.foreign_id = message.id AND NOT item.hide";
-const FILES = "content_item item JOIN file_transfer file ON item.content_type = 2 AND item.foreign_id = file.id AND NOT item.hide";
+const TEXTS =
+  "content_item item JOIN message ON item.content_type = 1 AND item.foreign_id = message.id AND NOT item.hide";
+const FILES =
+  "content_item item JOIN file_transfer file ON item.content_type = 2 AND item.foreign_id = file.id AND NOT item.hide";
 
 /** Dino encrypts by default. Without `encrypts`, its preference for that is turned off. */
 export async function startDino(account, { encrypts }) {
@@ -25,16 +27,23 @@ export async function startDino(account, { encrypts }) {
 
   const encryption = `encryption = ${encrypts ? OMEMO : 0}`;
   const shows = (text, condition = "1") =>
-    row(`shows "${text}"`, `SELECT item.id, item.conversation_id FROM ${TEXTS}
-      WHERE body LIKE ${quoted(`%${text}`)} AND ${encryption} AND ${condition} ORDER BY item.id DESC`);
+    row(
+      `shows "${text}"`,
+      `SELECT item.id, item.conversation_id FROM ${TEXTS}
+      WHERE body LIKE ${quoted(`%${text}`)} AND ${encryption} AND ${condition} ORDER BY item.id DESC`,
+    );
 
   const self = {
     desktop,
     shows: (text) => shows(text),
     showsAsRead: (text) => shows(text, `marked = ${READ}`),
     showsReply: async (text, original) =>
-      shows(text, `message.id IN (SELECT message_id FROM reply WHERE quoted_message_id = ${(await shows(original)).id})`),
-    hasText: async (text) => (await sql(`SELECT 1 FROM ${TEXTS} WHERE body LIKE ${quoted(`%${text}%`)}`)).length > 0,
+      shows(
+        text,
+        `message.id IN (SELECT message_id FROM reply WHERE quoted_message_id = ${(await shows(original)).id})`,
+      ),
+    hasText: async (text) =>
+      (await sql(`SELECT 1 FROM ${TEXTS} WHERE body LIKE ${quoted(`%${text}%`)}`)).length > 0,
     /** The names of the photos that it has downloaded. */
     async photos() {
       const files = await sql(`SELECT file_name FROM ${FILES}
@@ -42,12 +51,24 @@ export async function startDino(account, { encrypts }) {
       return files.map((file) => file.file_name);
     },
     showsReactionToPhoto: (emoji) =>
-      row(`shows ${emoji}`, `SELECT 1 FROM ${FILES} JOIN reaction ON content_item_id = item.id WHERE emojis = '${emoji}'`),
+      row(
+        `shows ${emoji}`,
+        `SELECT 1 FROM ${FILES} JOIN reaction ON content_item_id = item.id WHERE emojis = '${emoji}'`,
+      ),
 
     async open(address) {
-      if (address !== ROOM) return desktop.call(...APP, "org.freedesktop.Application.Open", `['xmpp:${address}?message']`, "{}");
-      const { id } = await row("has joined", `SELECT conversation.id FROM conversation JOIN jid ON jid.id = jid_id
-        WHERE bare_jid = '${address}' AND active`);
+      if (address !== ROOM)
+        return desktop.call(
+          ...APP,
+          "org.freedesktop.Application.Open",
+          `['xmpp:${address}?message']`,
+          "{}",
+        );
+      const { id } = await row(
+        "has joined",
+        `SELECT conversation.id FROM conversation JOIN jid ON jid.id = jid_id
+        WHERE bare_jid = '${address}' AND active`,
+      );
       await desktop.activate(...APP, "open-conversation", id);
     },
     async say(text) {

@@ -14,12 +14,16 @@ await createFamily();
 const hasKeys = new Set();
 startRelay({
   sent(account, stanza) {
-    if (stanza.getChild("pubsub")?.getChild("publish")?.attrs.node.includes("axolotl.bundles")) hasKeys.add(account);
+    if (stanza.getChild("pubsub")?.getChild("publish")?.attrs.node.includes("axolotl.bundles"))
+      hasKeys.add(account);
   },
   received() {},
 });
 const [anna, bert, clara] = [await login(ANNA), await login(BERT), await login(CLARA)];
-const [Dino, Gajim] = await Promise.all([startDino(BERT, { encrypts: true }), startGajim(CLARA, { encrypts: true })]);
+const [Dino, Gajim] = await Promise.all([
+  startDino(BERT, { encrypts: true }),
+  startGajim(CLARA, { encrypts: true }),
+]);
 await until("the apps have published their keys", () => hasKeys.size === 2);
 
 let count = 0;
@@ -36,11 +40,17 @@ async function sendPhotoTo(...apps) {
   await attach(anna, "garden");
   await anna.press("Send");
   for (const [index, app] of apps.entries()) {
-    await until("the app shows the photo", async () => (await app.photos()).length > before[index].length);
+    await until(
+      "the app shows the photo",
+      async () => (await app.photos()).length > before[index].length,
+    );
   }
 }
 
-for (const [title, app, page, name] of [["Dino", Dino, bert, "Bert"], ["Gajim", Gajim, clara, "clara"]]) {
+for (const [title, app, page, name] of [
+  ["Dino", Dino, bert, "Bert"],
+  ["Gajim", Gajim, clara, "clara"],
+]) {
   await scene(`Anna reads ${title}, and so does the page on its account`, async () => {
     await app.open(ANNA);
     await app.say("Hello Anna");
@@ -67,12 +77,18 @@ for (const [title, app, page, name] of [["Dino", Dino, bert, "Bert"], ["Gajim", 
 }
 await scene("everybody reads everybody in the private group", async () => {
   for (const page of [anna, bert, clara]) await page.open("Family");
-  for (const [app, text] of [[Dino, "Dino is here"], [Gajim, "Gajim is here"]]) {
+  for (const [app, text] of [
+    [Dino, "Dino is here"],
+    [Gajim, "Gajim is here"],
+  ]) {
     await app.open(ROOM);
     await app.say(text);
     for (const page of [anna, bert, clara]) await page.reads(text, LABEL);
   }
-  for (const [page, text] of [[anna, "Anna is here"], [bert, "The page of Bert is here"]]) {
+  for (const [page, text] of [
+    [anna, "Anna is here"],
+    [bert, "The page of Bert is here"],
+  ]) {
     await page.say(text);
     for (const app of [Dino, Gajim]) await app.shows(text);
     await clara.reads(text, LABEL);
@@ -80,7 +96,10 @@ await scene("everybody reads everybody in the private group", async () => {
 });
 await scene("photos cross in the group", async () => {
   await sendPhotoTo(Dino, Gajim);
-  for (const [app, name] of [[Dino, "Bert"], [Gajim, "clara"]]) {
+  for (const [app, name] of [
+    [Dino, "Bert"],
+    [Gajim, "clara"],
+  ]) {
     await app.sendPhoto("boat");
     await seesPhoto(anna, name);
   }
@@ -88,11 +107,13 @@ await scene("photos cross in the group", async () => {
 });
 await scene("she can still read it all after a reload", async () => {
   await anna.page.reload();
-  for (const text of ["Dino is here", "Gajim is here", "Anna is here"]) await anna.reads(text, LABEL);
+  for (const text of ["Dino is here", "Gajim is here", "Anna is here"])
+    await anna.reads(text, LABEL);
   await seesPhoto(anna, "clara");
   for (const name of ["Bert", "clara"]) {
     await anna.open(name);
-    for (const text of ["Hello Anna", "Come on Sunday", "I bring cake"]) await anna.reads(text, LABEL);
+    for (const text of ["Hello Anna", "Come on Sunday", "I bring cake"])
+      await anna.reads(text, LABEL);
   }
 });
 await step("the server's files and log have none of those texts and photos", async () => {

@@ -16,7 +16,11 @@ export const PHOTO = picture(300, 400);
 
 export async function createFamily() {
   for (const account of [ANNA, BERT, CLARA]) await succeed("user", "add", account);
-  for (const [account, name] of [[ANNA, "Anna"], [BERT, "Bert"]]) await succeed("user", "profile", account, "--name", name);
+  for (const [account, name] of [
+    [ANNA, "Anna"],
+    [BERT, "Bert"],
+  ])
+    await succeed("user", "profile", account, "--name", name);
   await succeed("group", "add", address("Family"), ANNA, BERT, CLARA, "--room", ROOM);
 }
 
@@ -29,10 +33,19 @@ export async function attach(user, name) {
 
 /** Checks that the page's last message is a photo by this person, neither cut nor stretched. */
 export async function seesPhoto(user, author) {
-  const isWhole = await user.page.waitForFunction((selector, author) => {
-    const message = [...document.querySelectorAll(selector)].at(-1);
-    const image = message?.textContent.includes(author) && message.querySelector(".frame img");
-    return image?.naturalHeight === 400 && [getComputedStyle(image).objectFit === "contain" || image.width / image.height === 0.75];
-  }, { polling: 50 }, MESSAGES, author);
+  const isWhole = await user.page.waitForFunction(
+    (selector, author) => {
+      const message = [...document.querySelectorAll(selector)].at(-1);
+      const image = message?.textContent.includes(author) && message.querySelector(".frame img");
+      return (
+        image?.naturalHeight === 400 && [
+          getComputedStyle(image).objectFit === "contain" || image.width / image.height === 0.75,
+        ]
+      );
+    },
+    { polling: 50 },
+    MESSAGES,
+    author,
+  );
   assert.deepEqual(await isWhole.jsonValue(), [true]);
 }

@@ -11,8 +11,16 @@ const NAME_FIELD = [350, 245];
 
 function settings(address) {
   const app = { use_keyring: false, check_for_update: false, plugins_update_check: false };
-  const account = { address, password: env.EIDER_PASSWORD, active: true, use_custom_host: true, custom_host: "127.0.0.1" };
-  const empty = ["soundevents", "status_presets", "proxies", "plugins", "window_sizes"].map((name) => `('${name}', '{}')`);
+  const account = {
+    address,
+    password: env.EIDER_PASSWORD,
+    active: true,
+    use_custom_host: true,
+    custom_host: "127.0.0.1",
+  };
+  const empty = ["soundevents", "status_presets", "proxies", "plugins", "window_sizes"].map(
+    (name) => `('${name}', '{}')`,
+  );
   return `
     CREATE TABLE settings (name TEXT UNIQUE, settings TEXT);
     CREATE TABLE account_settings (account TEXT UNIQUE, settings TEXT);
@@ -32,8 +40,11 @@ export async function startGajim(account, { encrypts }) {
   const row = (what, query) => until(`Gajim ${what}`, async () => (await sql(query))[0]);
   const encryption = `fk_encryption_pk IS ${encrypts ? "NOT NULL" : "NULL"}`;
   const shows = (text, condition = "1") =>
-    row(`shows "${text}"`, `SELECT pk, id FROM message
-      WHERE text LIKE ${quoted(`%${text}`)} AND ${encryption} AND ${condition} ORDER BY pk DESC`);
+    row(
+      `shows "${text}"`,
+      `SELECT pk, id FROM message
+      WHERE text LIKE ${quoted(`%${text}`)} AND ${encryption} AND ${condition} ORDER BY pk DESC`,
+    );
   const thumbnails = `${desktop.home}/.cache/gajim/downloads.thumb`;
 
   const self = {
@@ -41,22 +52,36 @@ export async function startGajim(account, { encrypts }) {
     shows: (text) => shows(text),
     showsAsRead: (text) => shows(text, "id IN (SELECT id FROM displayed_marker)"),
     showsReply: async (text, original) =>
-      shows(text, `pk IN (SELECT fk_message_pk FROM reply WHERE id = '${(await shows(original)).id}')`),
+      shows(
+        text,
+        `pk IN (SELECT fk_message_pk FROM reply WHERE id = '${(await shows(original)).id}')`,
+      ),
     hasText: async (text) =>
-      (await sql(`SELECT 1 FROM message WHERE text LIKE ${quoted(`%${text}%`)}
-        AND id NOT IN (SELECT correction_id FROM message WHERE correction_id IS NOT NULL)`)).length > 0,
+      (
+        await sql(`SELECT 1 FROM message WHERE text LIKE ${quoted(`%${text}%`)}
+        AND id NOT IN (SELECT correction_id FROM message WHERE correction_id IS NOT NULL)`)
+      ).length > 0,
     /** The names of the photos that it has drawn. */
     photos: async () => (existsSync(thumbnails) ? readdirSync(thumbnails) : []),
     showsReactionToPhoto: (emoji) =>
-      row(`shows ${emoji}`, `SELECT 1 FROM message JOIN reaction USING (id) WHERE text LIKE '%.png' AND emojis = '${emoji}'`),
+      row(
+        `shows ${emoji}`,
+        `SELECT 1 FROM message JOIN reaction USING (id) WHERE text LIKE '%.png' AND emojis = '${emoji}'`,
+      ),
 
     async open(address) {
       const chat = `'account': <'family'>, 'jid': <'${address}'>, 'type': <'${address === ROOM ? "groupchat" : "chat"}'>`;
-      await desktop.activate(...WINDOW, "add-chat", `{${chat}, 'select': <true>, '__types': <{'jid': 'JID'}>}`);
+      await desktop.activate(
+        ...WINDOW,
+        "add-chat",
+        `{${chat}, 'select': <true>, '__types': <{'jid': 'JID'}>}`,
+      );
       // Keys are lost until the chat is ready.
       await until("Gajim takes text", async () => {
         await desktop.type("x");
-        return (await desktop.call(...WINDOW, "org.gtk.Actions.Describe", "send-message")).includes("true");
+        return (await desktop.call(...WINDOW, "org.gtk.Actions.Describe", "send-message")).includes(
+          "true",
+        );
       });
       await desktop.keys("ctrl+a", "BackSpace");
       if (encrypts) await desktop.activate(...WINDOW, "set-encryption", "'OMEMO'");

@@ -13,7 +13,11 @@ await createFamily();
 const recorder = new Recorder();
 recorder.begin(SCENES[0].name);
 startRelay(recorder);
-const [anna, Dino, Gajim] = await Promise.all([login(ANNA), startDino(BERT, {}), startGajim(CLARA, {})]);
+const [anna, Dino, Gajim] = await Promise.all([
+  login(ANNA),
+  startDino(BERT, {}),
+  startGajim(CLARA, {}),
+]);
 
 let passed = 0;
 for (const [index, { name, page, apps, result }] of SCENES.entries()) {
@@ -28,5 +32,6 @@ for (const [index, { name, page, apps, result }] of SCENES.entries()) {
   await screenshot(anna.page, `apps-${index}`);
 }
 await checkWindows();
-if (env.RECORD && passed === SCENES.length) recorder.save(`Dino ${versionOf("dino-im")} and Gajim ${versionOf("gajim")}`);
+if (env.RECORD && passed === SCENES.length)
+  recorder.save(`Dino ${versionOf("dino-im")} and Gajim ${versionOf("gajim")}`);
 await finish();

@@ -11,11 +11,16 @@ const UPLOAD = "urn:xmpp:http:upload:0";
 function valuesOf(stanza) {
   const url = stanza.getChild("slot", UPLOAD)?.getChild("get").attrs.url;
   if (url) return [[url, `{upload:${url.split("/").at(-1)}}`]];
-  const body = stanza.getChildText("body") ?? stanza.getChild("file-sharing")?.getChild("file").getChildText("name");
+  const body =
+    stanza.getChildText("body") ??
+    stanza.getChild("file-sharing")?.getChild("file").getChildText("name");
   if (!body) return [];
 
   // Without a quotation, and of a file only the name.
-  const text = body.split("\n").at(-1).replace(/^https:.*\/(.*)\.\w+$/, "$1");
+  const text = body
+    .split("\n")
+    .at(-1)
+    .replace(/^https:.*\/(.*)\.\w+$/, "$1");
   const values = { id: stanza.attrs.id, "stanza-id": stanza.getChild("stanza-id")?.attrs.id };
   if (stanza.attrs.type === "chat") values.from = stanza.attrs.from;
   return Object.entries(values).map(([kind, value]) => [value, `{${kind}:${text}}`]);
@@ -24,7 +29,9 @@ function valuesOf(stanza) {
 /** A copy of an element, with each attribute and each text passed through `change`. */
 function rewritten(node, change) {
   if (typeof node === "string") return change(node);
-  const attributes = Object.fromEntries(Object.entries(node.attrs).map(([name, value]) => [name, change(value)]));
+  const attributes = Object.fromEntries(
+    Object.entries(node.attrs).map(([name, value]) => [name, change(value)]),
+  );
   return xml(node.name, attributes, ...node.children.map((child) => rewritten(child, change)));
 }
 
@@ -43,27 +50,52 @@ export class Recorder {
   }
 
   received(account, stanza) {
-    for (const [value, placeholder] of valuesOf(stanza)) this.#placeholders.set(`${account} ${value}`, placeholder);
+    for (const [value, placeholder] of valuesOf(stanza))
+      this.#placeholders.set(`${account} ${value}`, placeholder);
   }
 
   sent(account, stanza) {
     if (!isRecorded(stanza)) return;
-    const copy = rewritten(stanza, (value) => this.#placeholders.get(`${account} ${value}`) ?? value);
+    const copy = rewritten(
+      stanza,
+      (value) => this.#placeholders.get(`${account} ${value}`) ?? value,
+    );
     copy.attrs.from = account;
     this.#scenes.at(-1).lines.push(`    ${copy}\n`);
   }
 
   save(versions) {
-    const scenes = this.#scenes.map(({ name, lines }) => `  <scene name="${name}">\n${lines.join("")}  </scene>\n`);
-    writeFileSync(FILE, `<recording of="${versions}" by="tests/run apps record">\n${scenes.join("")}</recording>\n`);
+    const scenes = this.#scenes.map(
+      ({ name, lines }) => `  <scene name="${name}">\n${lines.join("")}  </scene>\n`,
+    );
+    writeFileSync(
+      FILE,
+      `<recording of="${versions}" by="tests/run apps record">\n${scenes.join("")}</recording>\n`,
+    );
   }
 }
 
 async function upload(client, filename) {
-  const request = xml("request", { xmlns: UPLOAD, filename, size: PHOTO.length, "content-type": "image/png" });
-  const slot = (await client.iqCaller.request(xml("iq", { type: "get", to: `upload.${client.jid.domain}` }, request))).getChild("slot");
-  const headers = slot.getChild("put").getChildren("header").map((header) => [header.attrs.name, header.text()]);
-  const options = { method: "PUT", body: PHOTO, headers: [...headers, ["Content-Type", "image/png"]] };
+  const request = xml("request", {
+    xmlns: UPLOAD,
+    filename,
+    size: PHOTO.length,
+    "content-type": "image/png",
+  });
+  const slot = (
+    await client.iqCaller.request(
+      xml("iq", { type: "get", to: `upload.${client.jid.domain}` }, request),
+    )
+  ).getChild("slot");
+  const headers = slot
+    .getChild("put")
+    .getChildren("header")
+    .map((header) => [header.attrs.name, header.text()]);
+  const options = {
+    method: "PUT",
+    body: PHOTO,
+    headers: [...headers, ["Content-Type", "image/png"]],
+  };
   const { ok, status } = await fetch(slot.getChild("put").attrs.url, options);
   if (!ok) throw new Error(`the upload has the status ${status}`);
   return slot.getChild("get").attrs.url;
@@ -72,16 +104,20 @@ async function upload(client, filename) {
 /** Returns a function that sends a scene's stanzas through these xmpp.js clients, which are listed by account. */
 export function player(clients) {
   const scenes = new Map();
-  new xml.Parser().on("element", (scene) => scenes.set(scene.attrs.name, scene.getChildElements())).write(readFileSync(FILE, "utf8"));
+  new xml.Parser()
+    .on("element", (scene) => scenes.set(scene.attrs.name, scene.getChildElements()))
+    .write(readFileSync(FILE, "utf8"));
 
   async function valueOf(client, placeholder) {
-    const find = () => client.seen.flatMap(valuesOf).findLast((pair) => pair[1] === placeholder)?.[0];
+    const find = () =>
+      client.seen.flatMap(valuesOf).findLast((pair) => pair[1] === placeholder)?.[0];
     const [, filename] = placeholder.match(/^\{upload:(.*)\}$/) ?? [];
     return filename ? upload(client, filename) : until(placeholder, find);
   }
 
   return async (name) => {
-    if (!scenes.has(name)) throw new Error("this scene is not recorded; run `tests/run apps record`");
+    if (!scenes.has(name))
+      throw new Error("this scene is not recorded; run `tests/run apps record`");
     for (const recorded of scenes.get(name)) {
       const client = clients[recorded.attrs.from];
       const values = new Map();

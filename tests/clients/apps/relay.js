@@ -23,21 +23,31 @@ async function startTls(socket) {
 
 function forward(from, to, onStanza) {
   let parser;
-  from.setEncoding("utf8").on("error", () => to.destroy()).on("data", (text) => {
-    if (text.includes("<stream:stream")) parser = new xml.Parser().on("element", onStanza);
-    parser?.write(text);
-  }).pipe(to);
+  from
+    .setEncoding("utf8")
+    .on("error", () => to.destroy())
+    .on("data", (text) => {
+      if (text.includes("<stream:stream")) parser = new xml.Parser().on("element", onStanza);
+      parser?.write(text);
+    })
+    .pipe(to);
 }
 
 /** Listens on the standard port. The observer's `sent` and `received` get an account and a stanza of its app. */
 export function startRelay(observer) {
   createServer(async (socket) => {
     const app = await startTls(socket);
-    const server = connect({ host: env.EIDER_HOST, port: env.EIDER_DIRECT_PORT, maxVersion: "TLSv1.2" });
+    const server = connect({
+      host: env.EIDER_HOST,
+      port: env.EIDER_DIRECT_PORT,
+      maxVersion: "TLSv1.2",
+    });
     let account;
     forward(app, server, (stanza) => observer?.sent(account, stanza));
     forward(server, app, (stanza) => {
-      const bound = stanza.getChild("bind")?.getChildText("jid") ?? stanza.getChildText("authorization-identifier");
+      const bound =
+        stanza.getChild("bind")?.getChildText("jid") ??
+        stanza.getChildText("authorization-identifier");
       account ??= bound?.split("/")[0];
       observer?.received(account, stanza);
     });

@@ -19,10 +19,15 @@ for (const { name, page, result } of SCENES) {
   });
 }
 await step("her photos have the form that Dino shows as a picture", async () => {
-  const photos = bert.client.seen.filter((one) => /\/(lake|garden)\.\w+$/.test(one.getChild("x", "jabber:x:oob")?.getChildText("url")));
+  const photos = bert.client.seen.filter((one) =>
+    /\/(lake|garden)\.\w+$/.test(one.getChild("x", "jabber:x:oob")?.getChildText("url")),
+  );
   assert.equal(photos.length, 2);
   for (const photo of photos) {
-    assert.equal(photo.getChildText("body"), photo.getChild("x", "jabber:x:oob").getChildText("url"));
+    assert.equal(
+      photo.getChildText("body"),
+      photo.getChild("x", "jabber:x:oob").getChildText("url"),
+    );
     assert.equal(photo.getChild("file-sharing"), undefined);
   }
 });

@@ -5,7 +5,10 @@ import { CHATS, MESSAGES } from "./chat.js";
 import { ANNA, ROOM, attach, seesPhoto, until } from "./family.js";
 
 const lastMessage = async (anna) => (await anna.texts(MESSAGES)).at(-1);
-const showsPhoto = (app, name) => until(`the app shows ${name}`, async () => (await app.photos()).some((file) => file.startsWith(name)));
+const showsPhoto = (app, name) =>
+  until(`the app shows ${name}`, async () =>
+    (await app.photos()).some((file) => file.startsWith(name)),
+  );
 
 /** The scenes of a direct chat with the person whom the page calls `name`. */
 const directChat = (app, name) => [
@@ -72,7 +75,9 @@ const directChat = (app, name) => [
   {
     name: `${app} shows her reaction to the photo, and her own photo with its caption`,
     async page(anna) {
-      await anna.page.$$eval(`${MESSAGES} [aria-label="Message options"]`, (menus) => menus.at(-1).click());
+      await anna.page.$$eval(`${MESSAGES} [aria-label="Message options"]`, (menus) =>
+        menus.at(-1).click(),
+      );
       await anna.press("👍");
       await attach(anna, "garden");
       await anna.say("Our garden");

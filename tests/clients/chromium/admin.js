@@ -5,7 +5,12 @@ import { env, freshWindow, screenshot, shows } from "./browser.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
-const VIEWS = [["light", 1440], ["dark", 390], ["dark", 1440], ["light", 390]];
+const VIEWS = [
+  ["light", 1440],
+  ["dark", 390],
+  ["dark", 1440],
+  ["light", 390],
+];
 const AXE_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 let inspected = 0;
 
@@ -18,17 +23,24 @@ let inspected = 0;
 export async function inspect(page, name, text) {
   await shows(page, "body", text);
   await page.evaluate(axe.source);
-  for (const [theme, width] of env.EIDER_TESTS_SCREENSHOTS ? VIEWS : [VIEWS[inspected++ % VIEWS.length]]) {
+  for (const [theme, width] of env.EIDER_TESTS_SCREENSHOTS
+    ? VIEWS
+    : [VIEWS[inspected++ % VIEWS.length]]) {
     await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
     await page.setViewport({ width, height: 900 });
     await screenshot(page, `${name}-${theme}-${width}`);
     const problems = await page.evaluate(async (rules) => {
       // axe-core would measure the contrast in the middle of a fade.
       for (const animation of document.getAnimations()) animation.cancel();
-      const { violations } = await window.axe.run({ runOnly: rules, resultTypes: ["violations"], preload: false });
+      const { violations } = await window.axe.run({
+        runOnly: rules,
+        resultTypes: ["violations"],
+        preload: false,
+      });
       const found = violations.map((one) => `${one.id} in ${one.nodes[0].html}`);
       if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
-      if (/[\u202e\u2069]/.test(document.body.innerText)) found.push("it contains a direction mark");
+      if (/[\u202e\u2069]/.test(document.body.innerText))
+        found.push("it contains a direction mark");
       if (document.querySelector("img[onerror]")) found.push("it contains a stranger's HTML");
       return found;
     }, AXE_RULES);
@@ -47,7 +59,9 @@ export async function administrator(account) {
     page.waitForFunction(
       (selector, text) => {
         const all = (document.querySelector("dialog[open]") ?? document).querySelectorAll(selector);
-        const found = [...all].find((one) => one.checkVisibility() && one.textContent.trim().startsWith(text));
+        const found = [...all].find(
+          (one) => one.checkVisibility() && one.textContent.trim().startsWith(text),
+        );
         return found?.control ?? found;
       },
       {},
@@ -60,13 +74,19 @@ export async function administrator(account) {
     go: (text) => Promise.all([page.waitForNavigation(), click(text)]),
     open: (text) => click(text).then(() => page.waitForSelector("dialog[open]")),
     sees: (name, text) => inspect(page, name, text),
-    rows: () => page.$$eval("tbody tr", (rows) => rows.map((row) => row.innerText.replace(/\s+/g, " "))),
+    rows: () =>
+      page.$$eval("tbody tr", (rows) => rows.map((row) => row.innerText.replace(/\s+/g, " "))),
     upload: async (label, path) => (await find("label", label)).uploadFile(path),
     async fill(values) {
       for (const [label, value] of Object.entries(values)) {
-        await (await find("label", label)).evaluate((control, value) => {
+        await (
+          await find("label", label)
+        ).evaluate((control, value) => {
           if (typeof value === "boolean") control.checked = value;
-          else control.value = control.options ? [...control.options].find((one) => one.text === value).value : value;
+          else
+            control.value = control.options
+              ? [...control.options].find((one) => one.text === value).value
+              : value;
         }, value);
       }
     },

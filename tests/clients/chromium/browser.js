@@ -17,32 +17,34 @@ let failed = 0;
 // separately, and would fail the browser's command with the same number.
 const { onMessage } = Connection.prototype;
 Connection.prototype.onMessage = async function (message) {
-  if (!message.includes('"message":"Session with given id not found."')) await onMessage.call(this, message);
+  if (!message.includes('"message":"Session with given id not found."'))
+    await onMessage.call(this, message);
 };
 
 /**
  * @param {import("puppeteer-core").LaunchOptions} [options]
  * @param {string} [localhost] the address of that name
  */
-export const launch = (options, localhost = "127.0.0.1") => puppeteer.launch({
-  ...options,
-  executablePath: "/usr/bin/chromium",
-  args: [
-    // The sandbox does not start for root, nor in a namespace without users.
-    "--no-sandbox",
-    // A microphone that beeps, and needs no permission.
-    "--use-fake-device-for-media-stream",
-    "--use-fake-ui-for-media-stream",
-    `--host-resolver-rules=MAP localhost ${localhost}`,
-    // Saves the CPU time of an emulated GPU, and of rendering each window's address bar as a web page.
-    "--disable-gpu",
-    "--disable-software-rasterizer",
-    "--disable-features=InitialWebUI,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI",
-    // A response whose headers a scenario has changed has no IP address, so its page needs a permission to reach loopback,
-    // even for its icon. Chromium 150 crashes on that permission request if the page is sandboxed.
-    "--disable-features=LocalNetworkAccessChecks",
-  ],
-});
+export const launch = (options, localhost = "127.0.0.1") =>
+  puppeteer.launch({
+    ...options,
+    executablePath: "/usr/bin/chromium",
+    args: [
+      // The sandbox does not start for root, nor in a namespace without users.
+      "--no-sandbox",
+      // A microphone that beeps, and needs no permission.
+      "--use-fake-device-for-media-stream",
+      "--use-fake-ui-for-media-stream",
+      `--host-resolver-rules=MAP localhost ${localhost}`,
+      // Saves the CPU time of an emulated GPU, and of rendering each window's address bar as a web page.
+      "--disable-gpu",
+      "--disable-software-rasterizer",
+      "--disable-features=InitialWebUI,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI",
+      // A response whose headers a scenario has changed has no IP address, so its page needs a permission to reach loopback,
+      // even for its icon. Chromium 150 crashes on that permission request if the page is sandboxed.
+      "--disable-features=LocalNetworkAccessChecks",
+    ],
+  });
 const browser = await launch();
 
 /**
@@ -128,7 +130,8 @@ export async function screenshot(page, name) {
  */
 export const shows = (page, selector, text) =>
   page.waitForFunction(
-    (selector, text) => [...document.querySelectorAll(selector)].some((one) => one.textContent.includes(text)),
+    (selector, text) =>
+      [...document.querySelectorAll(selector)].some((one) => one.textContent.includes(text)),
     {},
     selector,
     text,
@@ -138,24 +141,29 @@ export const shows = (page, selector, text) =>
  * @param {Page} page
  * @param {string} selector
  */
-export const click = async (page, selector) => (await page.waitForSelector(selector)).evaluate((one) => one.click());
+export const click = async (page, selector) =>
+  (await page.waitForSelector(selector)).evaluate((one) => one.click());
 
 /**
  * The content of the page's Web Storage and IndexedDB, as JSON.
  * @param {Page} page
  */
-export const storedData = (page) => page.evaluate(async () => {
-  const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
-  const all = [localStorage, sessionStorage];
-  for (const { name } of await indexedDB.databases()) {
-    const database = await result(indexedDB.open(name));
-    for (const store of database.objectStoreNames) {
-      all.push(await result(database.transaction(store).objectStore(store).getAll()));
+export const storedData = (page) =>
+  page.evaluate(async () => {
+    const result = (request) =>
+      new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const all = [localStorage, sessionStorage];
+    for (const { name } of await indexedDB.databases()) {
+      const database = await result(indexedDB.open(name));
+      for (const store of database.objectStoreNames) {
+        all.push(await result(database.transaction(store).objectStore(store).getAll()));
+      }
+      database.close();
     }
-    database.close();
-  }
-  return JSON.stringify(all, (_, value) => (value instanceof Uint8Array ? new TextDecoder().decode(value) : value));
-});
+    return JSON.stringify(all, (_, value) =>
+      value instanceof Uint8Array ? new TextDecoder().decode(value) : value,
+    );
+  });
 
 /**
  * A fresh window on a phone, without JavaScript.
@@ -174,7 +182,8 @@ export async function phone(device) {
  * @param {Page} page
  * @param {string} selector
  */
-export const follow = (page, selector) => Promise.all([page.waitForNavigation(), page.click(selector)]);
+export const follow = (page, selector) =>
+  Promise.all([page.waitForNavigation(), page.click(selector)]);
 
 /**
  * Checks that the page contains a text, and that it fits the width of the screen.
@@ -197,5 +206,14 @@ export async function see(page, text, name) {
 export async function scan(page) {
   const path = `${env.HOME}/code.png`;
   await page.screenshot({ path, fullPage: true });
-  return execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", path]).toString().trim();
+  return execFileSync("zbarimg", [
+    "--quiet",
+    "--raw",
+    "--nodbus",
+    "-Sdisable",
+    "-Sqrcode.enable",
+    path,
+  ])
+    .toString()
+    .trim();
 }

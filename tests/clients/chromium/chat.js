@@ -16,22 +16,34 @@ function locate({ selector, texts = [], name, controls, action, value, isAbsent 
   const root = [...document.querySelectorAll("dialog[open]")].at(-1) ?? document.body;
   if (!root) return false;
   const parts = (element) => [element, ...element.querySelectorAll("*")];
-  const content = (element) => [element.textContent, ...parts(element).map((part) => part.getAttribute("aria-label"))].join("\n");
-  const names = (control) => [control, ...(control.labels ?? [])].flatMap(parts)
-    .flatMap((part) => [part.getAttribute("aria-label"), ...[...part.childNodes].map((node) => node.nodeValue?.trim())]);
+  const content = (element) =>
+    [element.textContent, ...parts(element).map((part) => part.getAttribute("aria-label"))].join(
+      "\n",
+    );
+  const names = (control) =>
+    [control, ...(control.labels ?? [])]
+      .flatMap(parts)
+      .flatMap((part) => [
+        part.getAttribute("aria-label"),
+        ...[...part.childNodes].map((node) => node.nodeValue?.trim()),
+      ]);
 
   const areas = selector ? [...(isAbsent ? document : root).querySelectorAll(selector)] : [root];
   const matches = areas.filter((area) => texts.every((text) => content(area).includes(text)));
   if (isAbsent) return matches.length === 0;
   if (!name) return matches.find((area) => area.checkVisibility());
 
-  const control = matches.flatMap((area) => [...area.querySelectorAll(controls)])
+  const control = matches
+    .flatMap((area) => [...area.querySelectorAll(controls)])
     .find((one) => one.checkVisibility() && !one.disabled && names(one).includes(name));
   if (control && action === "press") control.click();
   if (control && action === "fill") {
     control.focus();
-    control.value = control.options ? [...control.options].find((option) => option.text === value).value : value;
-    for (const type of ["input", "change"]) control.dispatchEvent(new Event(type, { bubbles: true }));
+    control.value = control.options
+      ? [...control.options].find((option) => option.text === value).value
+      : value;
+    for (const type of ["input", "change"])
+      control.dispatchEvent(new Event(type, { bubbles: true }));
   }
   return control;
 }
@@ -40,10 +52,18 @@ function locate({ selector, texts = [], name, controls, action, value, isAbsent 
 export function user(page) {
   page.on("pageerror", (error) => complaints.add(error.message));
   const wait = (query) =>
-    page.waitForFunction(locate, { polling: 50, timeout: TIMEOUT_MS }, { controls: CONTROLS, ...query }).catch(async (cause) => {
-      const shown = await page.$eval("body", (body) => body.innerText.replace(/\s+/g, " ").replace(/(.{300}).+(.{300})/, "$1 … $2"));
-      throw new Error(`${cause.message}, for ${JSON.stringify(query)}; the page shows: ${shown}`);
-    });
+    page
+      .waitForFunction(
+        locate,
+        { polling: 50, timeout: TIMEOUT_MS },
+        { controls: CONTROLS, ...query },
+      )
+      .catch(async (cause) => {
+        const shown = await page.$eval("body", (body) =>
+          body.innerText.replace(/\s+/g, " ").replace(/(.{300}).+(.{300})/, "$1 … $2"),
+        );
+        throw new Error(`${cause.message}, for ${JSON.stringify(query)}; the page shows: ${shown}`);
+      });
 
   const self = {
     page,
@@ -64,7 +84,9 @@ export function user(page) {
     /** Opens a chat from a list. */
     async open(name, list = "Chats") {
       // Closing a chat goes back in the browser's history, which takes a moment.
-      await page.waitForFunction(() => !location.hash || document.querySelector("[role=log]"), { polling: 50 });
+      await page.waitForFunction(() => !location.hash || document.querySelector("[role=log]"), {
+        polling: 50,
+      });
       // A group's row also names the author of its latest message.
       const controls = list === "People" ? "button" : "button .name";
       await wait({ selector: items(list), controls, name, action: "press" });
@@ -79,7 +101,9 @@ export function user(page) {
       await self.press("Send");
     },
     async chooseFile(button, path) {
-      const input = await (await self.control(button)).evaluateHandle((one) => one.parentElement.querySelector("[type=file]"));
+      const input = await (
+        await self.control(button)
+      ).evaluateHandle((one) => one.parentElement.querySelector("[type=file]"));
       await input.uploadFile(path);
     },
     async logIn(account) {
@@ -106,7 +130,7 @@ export function user(page) {
 
 /** Opens /chat on a wide screen, by default in a fresh window. */
 export async function visit(page, fragment = "") {
-  const self = user(page ?? await freshWindow());
+  const self = user(page ?? (await freshWindow()));
   await self.page.setViewport({ width: 1440, height: 900 });
   await self.page.goto(`${ORIGIN}/chat${fragment}`);
   return self;

@@ -22,7 +22,10 @@ export async function enterChat(page, account, password = env.EIDER_PASSWORD) {
  */
 export async function logOut(page) {
   await click(page, ".modal.show .btn-danger");
-  await Promise.all([page.waitForNavigation(), click(page, "converse-confirm-modal [type=submit]")]);
+  await Promise.all([
+    page.waitForNavigation(),
+    click(page, "converse-confirm-modal [type=submit]"),
+  ]);
   await page.waitForSelector("#converse-login-jid");
 }
 
@@ -43,10 +46,12 @@ export async function chatWith(page, account) {
  * @param {string} text
  */
 export async function say(page, text) {
-  const field = await page.waitForSelector(".chat-textarea", { visible: true }).catch(async (cause) => {
-    const shown = await page.$eval("body", (body) => body.innerText);
-    throw new Error(`no message field; the page shows ${JSON.stringify(shown)}`, { cause });
-  });
+  const field = await page
+    .waitForSelector(".chat-textarea", { visible: true })
+    .catch(async (cause) => {
+      const shown = await page.$eval("body", (body) => body.innerText);
+      throw new Error(`no message field; the page shows ${JSON.stringify(shown)}`, { cause });
+    });
   await field.type(text);
   await page.keyboard.press("Enter");
 }

@@ -17,11 +17,15 @@ let subscription;
 
 export const allowNotifications = () => context.overridePermissions(ORIGIN, ["notifications"]);
 export const pushes = async () => service.messages[(await subscription).clientHash] ?? [];
-export const registrations = async (account) => (await eider("push", "test", account)).output.match(/^.*webpush/gm)?.length ?? 0;
+export const registrations = async (account) =>
+  (await eider("push", "test", account)).output.match(/^.*webpush/gm)?.length ?? 0;
 
 export async function newTab() {
   const page = await context.newPage();
-  await page.exposeFunction("subscribe", (applicationServerKey) => (subscription ??= service.subscribe({ applicationServerKey })));
+  await page.exposeFunction(
+    "subscribe",
+    (applicationServerKey) => (subscription ??= service.subscribe({ applicationServerKey })),
+  );
   await page.evaluateOnNewDocument(() => {
     PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
       const json = await window.subscribe(applicationServerKey);
@@ -51,22 +55,34 @@ export async function closeTab(page, account) {
 export const startOutage = (page) => page.evaluate(() => (sessionStorage.outage = "true"));
 /** New connections work again. The old ones stay dead. */
 export const endOutage = (page) => page.evaluate(() => delete sessionStorage.outage);
-export const closeDeadSockets = (page) => page.evaluate(() => window.deadSockets.forEach((socket) => socket.close()));
+export const closeDeadSockets = (page) =>
+  page.evaluate(() => window.deadSockets.forEach((socket) => socket.close()));
 
 /** Passes the push with this text to the service worker, and returns the title and the body that the browser displays. */
 export async function notification(text) {
-  const data = await until("the push arrives", async () => (await pushes()).find((one) => one.includes(text)));
+  const data = await until("the push arrives", async () =>
+    (await pushes()).find((one) => one.includes(text)),
+  );
   const observer = await context.newPage();
   await observer.goto(`${ORIGIN}/chat/manifest.json`);
   const devtools = await observer.createCDPSession();
   const workers = [];
-  devtools.on("ServiceWorker.workerRegistrationUpdated", (update) => workers.push(...update.registrations));
+  devtools.on("ServiceWorker.workerRegistrationUpdated", (update) =>
+    workers.push(...update.registrations),
+  );
   await devtools.send("ServiceWorker.enable");
-  const { registrationId } = await until("the worker", () => workers.find((one) => one.scopeURL.startsWith(ORIGIN)));
+  const { registrationId } = await until("the worker", () =>
+    workers.find((one) => one.scopeURL.startsWith(ORIGIN)),
+  );
 
   const shown = [];
-  devtools.on("BackgroundService.backgroundServiceEventReceived", (event) => shown.push(event.backgroundServiceEvent));
-  await devtools.send("BackgroundService.setRecording", { service: "notifications", shouldRecord: true });
+  devtools.on("BackgroundService.backgroundServiceEventReceived", (event) =>
+    shown.push(event.backgroundServiceEvent),
+  );
+  await devtools.send("BackgroundService.setRecording", {
+    service: "notifications",
+    shouldRecord: true,
+  });
   await devtools.send("BackgroundService.startObserving", { service: "notifications" });
   await devtools.send("ServiceWorker.deliverPushMessage", { origin: ORIGIN, registrationId, data });
   const { eventMetadata } = await until("the notification is shown", () => shown[0]);

@@ -27,26 +27,45 @@ export async function person(name) {
   const client = make(address(name), "phone", undefined, { credentials, timeout: TIMEOUT_MS });
   await client.start();
   const contacts = async () => {
-    const items = (await client.iqCaller.get(xml("query", { xmlns: "jabber:iq:roster" }))).getChildren("item");
-    return items.map((item) => `${item.attrs.name} (${item.getChildren("group").map((group) => group.text())})`).sort();
+    const items = (
+      await client.iqCaller.get(xml("query", { xmlns: "jabber:iq:roster" }))
+    ).getChildren("item");
+    return items
+      .map(
+        (item) => `${item.attrs.name} (${item.getChildren("group").map((group) => group.text())})`,
+      )
+      .sort();
   };
   await contacts();
   await client.send(xml("presence"));
   return {
     client,
     contacts,
-    say: (to, text, type = "chat") => client.send(xml("message", { to, type, id: text }, xml("body", {}, text))),
+    say: (to, text, type = "chat") =>
+      client.send(xml("message", { to, type, id: text }, xml("body", {}, text))),
     hears: (text) => client.stanza(text, body(text)),
     /** The addresses in the bookmarks. */
     async rooms() {
-      const request = xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, xml("items", { node: "urn:xmpp:bookmarks:1" }));
-      return (await client.iqCaller.get(request)).getChild("items").getChildren("item").map((item) => item.attrs.id);
+      const request = xml(
+        "pubsub",
+        { xmlns: "http://jabber.org/protocol/pubsub" },
+        xml("items", { node: "urn:xmpp:bookmarks:1" }),
+      );
+      return (await client.iqCaller.get(request))
+        .getChild("items")
+        .getChildren("item")
+        .map((item) => item.attrs.id);
     },
     /** Returns the error's condition if the room refuses. */
     async join(room, nick) {
       const to = `${room}/${nick}`;
-      await client.send(xml("presence", { to }, xml("x", { xmlns: "http://jabber.org/protocol/muc" })));
-      const answer = await client.stanza(to, (one) => one.is("presence") && one.attrs.from === to && one.attrs.type !== "unavailable");
+      await client.send(
+        xml("presence", { to }, xml("x", { xmlns: "http://jabber.org/protocol/muc" })),
+      );
+      const answer = await client.stanza(
+        to,
+        (one) => one.is("presence") && one.attrs.from === to && one.attrs.type !== "unavailable",
+      );
       return answer.getChild("error")?.getChildElements()[0].name;
     },
   };

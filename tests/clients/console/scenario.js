@@ -52,7 +52,12 @@ async function api(operation, input) {
  * @returns {Promise<Send>} sends XML, and waits for a pattern in the answer
  */
 async function client(account, software) {
-  const socket = connect({ host: "127.0.0.1", port: Number(env.EIDER_DIRECT_PORT), servername: HOST, ca });
+  const socket = connect({
+    host: "127.0.0.1",
+    port: Number(env.EIDER_DIRECT_PORT),
+    servername: HOST,
+    ca,
+  });
   const send = (xml, until = /<iq [^>]*type=.result/) =>
     new Promise((resolve, reject) => {
       let received = "";
@@ -65,7 +70,9 @@ async function client(account, software) {
     });
   const header = `<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='${HOST}' version='1.0'>`;
   await send(header, /<\/stream:features>/);
-  const secret = Buffer.from(`\0${account.split("@")[0]}\0${env.EIDER_PASSWORD}`).toString("base64");
+  const secret = Buffer.from(`\0${account.split("@")[0]}\0${env.EIDER_PASSWORD}`).toString(
+    "base64",
+  );
   await send(
     `<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>${secret}</initial-response>
      <user-agent id='${randomUUID()}'><software>${software}</software><device>${software}</device></user-agent>
@@ -79,23 +86,53 @@ async function client(account, software) {
 async function populate() {
   const romeo = await client(ROMEO, HOSTILE_XML);
   await client(JULIET, "Conversations");
-  const iq = (to, payload, type = "set") => `<iq type='${type}' id='${randomUUID()}' to='${to}'>${payload}</iq>`;
-  await romeo(iq(PUBSUB, `<pubsub xmlns='http://jabber.org/protocol/pubsub'><create node='${HOSTILE_XML}'/></pubsub>`));
+  const iq = (to, payload, type = "set") =>
+    `<iq type='${type}' id='${randomUUID()}' to='${to}'>${payload}</iq>`;
+  await romeo(
+    iq(
+      PUBSUB,
+      `<pubsub xmlns='http://jabber.org/protocol/pubsub'><create node='${HOSTILE_XML}'/></pubsub>`,
+    ),
+  );
   const report = `<report xmlns='urn:xmpp:reporting:1' reason='urn:xmpp:reporting:spam'><text>${HOSTILE_XML}</text></report>`;
-  await romeo(iq(ROMEO, `<block xmlns='urn:xmpp:blocking'><item jid='tybalt@${HOST}'>${report}</item></block>`));
+  await romeo(
+    iq(
+      ROMEO,
+      `<block xmlns='urn:xmpp:blocking'><item jid='tybalt@${HOST}'>${report}</item></block>`,
+    ),
+  );
   const file = `<request xmlns='urn:xmpp:http:upload:0' filename='&lt;b>sonnet.txt' size='3000'/>`;
   const slot = await romeo(iq(`upload.${HOST}`, file, "get"), /<\/iq>/);
   const url = slot.match(/<put url=["']([^"']+)/)[1].replaceAll("&amp;", "&");
-  await new Promise((resolve, reject) => request(url, { method: "PUT", ca, family: 4 }, resolve).on("error", reject).end("x".repeat(3000)));
-  await api("roster-set", { account: ROMEO, contact: JULIET, name: HOSTILE, groups: ["Verona", "שלום"] });
+  await new Promise((resolve, reject) =>
+    request(url, { method: "PUT", ca, family: 4 }, resolve)
+      .on("error", reject)
+      .end("x".repeat(3000)),
+  );
+  await api("roster-set", {
+    account: ROMEO,
+    contact: JULIET,
+    name: HOSTILE,
+    groups: ["Verona", "שלום"],
+  });
   await api("room-create", { room: ROOM, owner: ROMEO });
-  await api("room-set", { room: ROOM, fields: [["roomname", HOSTILE]], affiliations: [[JULIET, "member"]] });
-  await api("message-send", { from: JULIET, to: ROMEO, body: `${HOSTILE} ${"wherefore".repeat(30)}` });
+  await api("room-set", {
+    room: ROOM,
+    fields: [["roomname", HOSTILE]],
+    affiliations: [[JULIET, "member"]],
+  });
+  await api("message-send", {
+    from: JULIET,
+    to: ROMEO,
+    body: `${HOSTILE} ${"wherefore".repeat(30)}`,
+  });
   await api("group-add", { group: `${MARKUP}@${HOST}`, members: [JULIET] });
   await api("motd-set", { host: HOST, text: "Maintenance on Sunday at 02:00 UTC." });
   await api("host-add", { host: "verona.test", no_dns: true });
   await api("hook-add", { name: "moderators", events: ["report", "alert"], jid: JULIET });
-  await api("component-add", { component: { name: `irc.${HOST}`, secret: randomUUID(), further_names: [] } });
+  await api("component-add", {
+    component: { name: `irc.${HOST}`, secret: randomUUID(), further_names: [] },
+  });
   return romeo;
 }
 
@@ -103,7 +140,9 @@ const page = await freshWindow();
 const errors = [];
 page.on("pageerror", (error) => errors.push(error.message));
 await page.evaluateOnNewDocument(() => {
-  document.addEventListener("securitypolicyviolation", (event) => console.error(`CSP: ${event.violatedDirective}`));
+  document.addEventListener("securitypolicyviolation", (event) =>
+    console.error(`CSP: ${event.violatedDirective}`),
+  );
 });
 
 /** @param {string} path below /console */
@@ -122,7 +161,9 @@ const inspect = (name, text) => inspectPage(page, `console-${name}`, text);
 async function press(text) {
   for (let tabs = 0; tabs < 200; tabs++) {
     await page.keyboard.press("Tab");
-    const focused = await page.evaluate(() => document.activeElement.matches("a, button") && document.activeElement.textContent);
+    const focused = await page.evaluate(
+      () => document.activeElement.matches("a, button") && document.activeElement.textContent,
+    );
     if (focused && focused.trim() === text) return page.keyboard.press("Enter");
   }
   throw new Error(`the keyboard does not reach "${text}"`);
@@ -165,26 +206,37 @@ await step("an account is added and removed by keyboard, after a confirmation", 
   await page.waitForSelector("dialog[open]");
   await follow("Remove account");
   await shows(page, "#status", "The account was removed");
-  if ((await page.$eval("table", (table) => table.textContent)).includes(account)) throw new Error("it is still listed");
+  if ((await page.$eval("table", (table) => table.textContent)).includes(account))
+    throw new Error("it is still listed");
 });
-await step("an account is erased with its room messages, and the result says what remains", async () => {
-  const account = `paris@${HOST}`;
-  await api("user-add", { account, password: env.EIDER_PASSWORD });
-  await visit(`/accounts/show?account=${account}`);
-  await open("Erase");
-  await page.select("dialog[open] select", "all");
-  await inspect("erase-account", "Not even a backup");
-  await follow("Erase account");
-  await shows(page, "body", "\nits room messages, with their nickname");
-  await inspect("erased-account", "other people's archives");
-});
+await step(
+  "an account is erased with its room messages, and the result says what remains",
+  async () => {
+    const account = `paris@${HOST}`;
+    await api("user-add", { account, password: env.EIDER_PASSWORD });
+    await visit(`/accounts/show?account=${account}`);
+    await open("Erase");
+    await page.select("dialog[open] select", "all");
+    await inspect("erase-account", "Not even a backup");
+    await follow("Erase account");
+    await shows(page, "body", "\nits room messages, with their nickname");
+    await inspect("erased-account", "other people's archives");
+  },
+);
 await step("an invitation has a QR code with its link", async () => {
   await visit("/invitations");
   await open("Create invitation");
   await follow("Create invitation");
   const path = `${env.HOME}/code.png`;
   await page.screenshot({ path });
-  const scanned = execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", "-Sdisable", "-Sqrcode.enable", path]);
+  const scanned = execFileSync("zbarimg", [
+    "--quiet",
+    "--raw",
+    "--nodbus",
+    "-Sdisable",
+    "-Sqrcode.enable",
+    path,
+  ]);
   await inspect("invitation", scanned.toString().trim());
 });
 await step("a custom command runs with its argument", async () => {
@@ -251,7 +303,10 @@ for (const [name, path, text] of PAGES) {
 }
 await step("a report opens from the list", async () => {
   await visit("/reports");
-  const link = await page.$eval("a[href*='/reports/show']", (one) => one.getAttribute("href") ?? "");
+  const link = await page.$eval(
+    "a[href*='/reports/show']",
+    (one) => one.getAttribute("href") ?? "",
+  );
   await visit(link.replace("/console", ""));
   await inspect("report", MARKUP);
 });
@@ -259,7 +314,9 @@ await step("every page of the menu has been visited, and a phone can open the me
   await page.setViewport({ width: 390, height: 900 });
   await visit("/tokens");
   await press("Menu");
-  const paths = await page.$$eval("#menu a", (links) => links.map((one) => one.pathname.replace("/console", "")));
+  const paths = await page.$$eval("#menu a", (links) =>
+    links.map((one) => one.pathname.replace("/console", "")),
+  );
   const missing = paths.filter((path) => !PAGES.some((one) => one[1] === path));
   if (missing.length) throw new Error(missing.join());
   await screenshot(page, "console-menu");

@@ -4,7 +4,15 @@ import { ORIGIN, click, env, finish, shows, step, storedData } from "./browser.j
 import { visit } from "./chat.js";
 import { enterChat, logOut, say } from "./converse.js";
 import {
-  WEB_PUSH, allowNotifications, closeDeadSockets, closeTab, endOutage, newTab, notification, registrations, startOutage,
+  WEB_PUSH,
+  allowNotifications,
+  closeDeadSockets,
+  closeTab,
+  endOutage,
+  newTab,
+  notification,
+  registrations,
+  startOutage,
 } from "./device.js";
 import { person } from "./people.js";
 
@@ -34,18 +42,27 @@ await step("she logs in, reads a chat, and is registered for notifications", asy
   await shows(page, ".chat-msg__text", "Are you there?");
   await until("the browser is registered", () => registrations(JULIET));
 });
-await step("messages written in an outage arrive, whether or not the session can be resumed", async () => {
-  for (const text of ["First tunnel", "Second tunnel"]) {
-    await sayInOutage(text);
-    await closeDeadSockets(page);
-    await romeo.hears(text);
-    const message = await page.waitForSelector(`converse-chat-message:has([text="${text}"])`);
-    await until("the archive has it", () => message.evaluate(({ model }) => model.get("is_archived")));
-  }
-  await sayInOutage("Third tunnel");
-  await succeed("session", "kick", await page.evaluate(() => sessionStorage["conversejs-session-jid"]));
-  await romeo.hears("Third tunnel");
-});
+await step(
+  "messages written in an outage arrive, whether or not the session can be resumed",
+  async () => {
+    for (const text of ["First tunnel", "Second tunnel"]) {
+      await sayInOutage(text);
+      await closeDeadSockets(page);
+      await romeo.hears(text);
+      const message = await page.waitForSelector(`converse-chat-message:has([text="${text}"])`);
+      await until("the archive has it", () =>
+        message.evaluate(({ model }) => model.get("is_archived")),
+      );
+    }
+    await sayInOutage("Third tunnel");
+    await succeed(
+      "session",
+      "kick",
+      await page.evaluate(() => sessionStorage["conversejs-session-jid"]),
+    );
+    await romeo.hears("Third tunnel");
+  },
+);
 await step("after the upgrade, she is still logged in, and is notified once", async () => {
   await until("a message is cached", async () => (await storedData(page)).includes("First tunnel"));
   await configure(WEB_PUSH);
@@ -69,7 +86,9 @@ await step("her logout also deletes what Converse.js has stored", async () => {
 await step("a logout at /chat/classic ends the login at /chat too", async () => {
   await juliet.logIn(JULIET);
   await juliet.press("Your profile");
-  await juliet.page.goto(await (await juliet.sees("a", "classic chat")).evaluate((link) => link.href));
+  await juliet.page.goto(
+    await (await juliet.sees("a", "classic chat")).evaluate((link) => link.href),
+  );
   await enterChat(juliet.page, JULIET);
   await shows(juliet.page, ".recent-text", "Good night");
   await click(juliet.page, ".show-profile");

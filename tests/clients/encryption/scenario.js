@@ -16,44 +16,75 @@ const ROOM = `family@conference.${env.EIDER_HOST}`;
 const LOCK = "End-to-end encrypted";
 // Red, 2 by 2.
 const PICTURE = Buffer.from(
-  "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==", "base64");
+  "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==",
+  "base64",
+);
 
 await configure([], "[logging]\nlevel = 'debug'");
 await succeed("user", "add", CARLA);
-for (const [address, name] of [[ANNA, "Anna"], [BERT, "Bert"], [CARLA, "Carla"]]) {
+for (const [address, name] of [
+  [ANNA, "Anna"],
+  [BERT, "Bert"],
+  [CARLA, "Carla"],
+]) {
   await succeed("user", "profile", address, "--name", name);
 }
 await succeed("group", "add", `Family@${env.EIDER_HOST}`, ANNA, BERT, CARLA, "--room", ROOM);
 
 function startApp() {
   const script = `${process.cwd()}/../../library/support/omemo_app.py`;
-  const words = ["-W", "ignore", script, BERT, env.EIDER_PASSWORD, env.EIDER_PORT, env.EIDER_CA, ROOM, "Bert"];
-  const options = { stdio: ["pipe", "pipe", "inherit"], env: { ...env, SSL_CERT_FILE: env.EIDER_CA } };
+  const words = [
+    "-W",
+    "ignore",
+    script,
+    BERT,
+    env.EIDER_PASSWORD,
+    env.EIDER_PORT,
+    env.EIDER_CA,
+    ROOM,
+    "Bert",
+  ];
+  const options = {
+    stdio: ["pipe", "pipe", "inherit"],
+    env: { ...env, SSL_CERT_FILE: env.EIDER_CA },
+  };
   const child = spawn(env.EIDER_PYTHON, words, options);
   process.on("exit", () => child.kill());
   const lines = [];
   createInterface(child.stdout).on("line", (line) => lines.push(JSON.parse(line)));
   const find = (what, matches) => until(`the app has ${what}`, () => lines.find(matches));
   const write = (to, text, more) =>
-    child.stdin.write(`${JSON.stringify({ to, readers: to === ROOM ? [ANNA, BERT] : [to], text, ...more })}\n`);
+    child.stdin.write(
+      `${JSON.stringify({ to, readers: to === ROOM ? [ANNA, BERT] : [to], text, ...more })}\n`,
+    );
   // The app takes a file as text, with Python's escapes for the bytes beyond ASCII.
-  const picture = String.fromCharCode(...[...PICTURE].map((byte) => (byte < 128 ? byte : 0xdc00 + byte)));
+  const picture = String.fromCharCode(
+    ...[...PICTURE].map((byte) => (byte < 128 ? byte : 0xdc00 + byte)),
+  );
   return {
     lines,
     find,
     write,
     sendPhoto: (to) => write(to, `${picture}Secret photo`, { is_photo: true }),
-    reads: (text, from = ANNA) => find(text, (line) => line.sender === from && line.text?.includes(text)),
-    photos: () => lines.filter((line) => line.sender === ANNA && /^.{1,8}(PNG|JFIF)/s.test(line.text)).length,
+    reads: (text, from = ANNA) =>
+      find(text, (line) => line.sender === from && line.text?.includes(text)),
+    photos: () =>
+      lines.filter((line) => line.sender === ANNA && /^.{1,8}(PNG|JFIF)/s.test(line.text)).length,
   };
 }
 
 const hasLoadedEncryption = ({ page }) =>
-  page.evaluate(() => performance.getEntries().some(({ name }) => name.includes("/chat/encryption-")));
-const showsPictures = ({ page }, selector, count) => page.waitForFunction(
-  (pictures, count) => [...document.querySelectorAll(pictures)].filter((one) => one.naturalWidth).length === count,
-  { polling: 50 }, `${selector} img[src^="blob:"]`, count,
-);
+  page.evaluate(() =>
+    performance.getEntries().some(({ name }) => name.includes("/chat/encryption-")),
+  );
+const showsPictures = ({ page }, selector, count) =>
+  page.waitForFunction(
+    (pictures, count) =>
+      [...document.querySelectorAll(pictures)].filter((one) => one.naturalWidth).length === count,
+    { polling: 50 },
+    `${selector} img[src^="blob:"]`,
+    count,
+  );
 const showsPhotos = (user, count) => showsPictures(user, `${MESSAGES} button.frame`, count);
 
 /** The fingerprints in a list of the chat's dialog. */
@@ -90,36 +121,43 @@ await step("a trusted login loads the encryption, and shows the app's fingerprin
   await anna.inspect("encryption-devices");
   await anna.press("Close");
 });
-await step("the app's message turns encryption on, for text, replies, edits and photos", async () => {
-  app.write(ANNA, "Secret question");
-  await anna.reads("Secret question", LOCK);
-  await anna.sees('textarea[placeholder="Encrypted message"]');
-  await anna.onMessage("Secret question", "Reply");
-  await anna.say("Secret answer");
-  await app.reads("> Secret question\nSecret answer");
-  await anna.onMessage("Secret answer", "Edit");
-  await anna.fill("Message", "Secret edit");
-  await anna.press("Save");
-  await app.reads("Secret edit");
+await step(
+  "the app's message turns encryption on, for text, replies, edits and photos",
+  async () => {
+    app.write(ANNA, "Secret question");
+    await anna.reads("Secret question", LOCK);
+    await anna.sees('textarea[placeholder="Encrypted message"]');
+    await anna.onMessage("Secret question", "Reply");
+    await anna.say("Secret answer");
+    await app.reads("> Secret question\nSecret answer");
+    await anna.onMessage("Secret answer", "Edit");
+    await anna.fill("Message", "Secret edit");
+    await anna.press("Save");
+    await app.reads("Secret edit");
 
-  app.sendPhoto(ANNA);
-  await showsPhotos(anna, 1);
-  await anna.chooseFile("Attach a photo or file", photo);
-  await anna.sees(`${items("Attachments")} img`);
-  await anna.say("Secret caption");
-  await app.reads("Secret caption");
-  assert.equal(app.photos(), 1);
-  await showsPhotos(anna, 2);
-  await anna.inspect("encryption-chat");
-});
+    app.sendPhoto(ANNA);
+    await showsPhotos(anna, 1);
+    await anna.chooseFile("Attach a photo or file", photo);
+    await anna.sees(`${items("Attachments")} img`);
+    await anna.say("Secret caption");
+    await app.reads("Secret caption");
+    assert.equal(app.photos(), 1);
+    await showsPhotos(anna, 2);
+    await anna.inspect("encryption-chat");
+  },
+);
 await step("an encrypted photo opens in the viewer, and is saved decrypted", async () => {
-  const destination = { downloadPath: `${env.HOME}/downloads`, browserContextId: anna.page.browserContext().id };
+  const destination = {
+    downloadPath: `${env.HOME}/downloads`,
+    browserContextId: anna.page.browserContext().id,
+  };
   const devtools = await anna.page.browser().target().createCDPSession();
   await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", ...destination });
   await (await anna.sees(`${MESSAGES} button.frame`)).evaluate((frame) => frame.click());
   await showsPictures(anna, "dialog", 1);
   await anna.press("Download", "Close");
-  const saved = () => readdirSync(env.HOME, { recursive: true }).find((name) => /^downloads\/.*\.png$/.test(name));
+  const saved = () =>
+    readdirSync(env.HOME, { recursive: true }).find((name) => /^downloads\/.*\.png$/.test(name));
   assert(readFileSync(`${env.HOME}/${await until("the file is saved", saved)}`).includes(PICTURE));
 });
 await step("a reaction, and forwarding to an unencrypted chat, need her consent", async () => {
@@ -138,27 +176,30 @@ await step("a reaction, and forwarding to an unencrypted chat, need her consent"
   await anna.sees("small", "does not find encrypted messages");
   await anna.press("Close");
 });
-await step("a group names the member without keys before sending, and works both ways", async () => {
-  await anna.open("Family");
-  app.write(ROOM, "Secret plan");
-  await anna.reads("Secret plan", LOCK);
-  await anna.sees("[role=status]", "Carla cannot read encrypted messages");
-  await anna.say("Secret agreement");
-  await anna.sees("p", "Carla cannot read");
-  await anna.inspect("encryption-missing");
-  await anna.lacks(MESSAGES, "Secret agreement");
-  await anna.press("Send to the others");
-  await app.reads("Secret agreement");
+await step(
+  "a group names the member without keys before sending, and works both ways",
+  async () => {
+    await anna.open("Family");
+    app.write(ROOM, "Secret plan");
+    await anna.reads("Secret plan", LOCK);
+    await anna.sees("[role=status]", "Carla cannot read encrypted messages");
+    await anna.say("Secret agreement");
+    await anna.sees("p", "Carla cannot read");
+    await anna.inspect("encryption-missing");
+    await anna.lacks(MESSAGES, "Secret agreement");
+    await anna.press("Send to the others");
+    await app.reads("Secret agreement");
 
-  app.sendPhoto(ROOM);
-  await showsPhotos(anna, 1);
-  await anna.chooseFile("Attach a photo or file", photo);
-  await anna.chooseFile("Attach a photo or file", photo);
-  await anna.sees(`${items("Attachments")}:nth-child(2) img`);
-  await anna.press("Send");
-  await until("the app has her album", () => app.photos() === 3);
-  await showsPictures(anna, ".album", 2);
-});
+    app.sendPhoto(ROOM);
+    await showsPhotos(anna, 1);
+    await anna.chooseFile("Attach a photo or file", photo);
+    await anna.chooseFile("Attach a photo or file", photo);
+    await anna.sees(`${items("Attachments")}:nth-child(2) img`);
+    await anna.press("Send");
+    await until("the app has her album", () => app.photos() === 3);
+    await showsPictures(anna, ".album", 2);
+  },
+);
 await step("a photo is forwarded to another encrypted chat without a question", async () => {
   await anna.open("Bert");
   await anna.onMessage("Secret caption", "Forward");
@@ -181,21 +222,30 @@ await step("she reads everything after a reload, and writes from a second tab", 
   await anna.open("Bert");
   await anna.reads("Secret second tab");
 });
-await step("his new browser says what it cannot read, shares the chat with his app, and is announced to her", async () => {
-  bert = await login(BERT);
-  await bert.open("Anna");
-  await bert.reads("cannot read what was sent before you logged in");
-  await bert.control(LOCK);
-  await bert.say("Secret from his page");
-  await Promise.all([anna.reads("Secret from his page"), app.reads("Secret from his page", BERT)]);
-  app.write(ANNA, "Secret from his app");
-  await bert.reads("You", "Secret from his app");
-  await anna.say("Secret for both");
-  await Promise.all([bert.reads("Secret for both"), app.reads("Secret for both")]);
-  await anna.sees("[role=status]", "Bert has a new device");
-  await anna.inspect("encryption-notice");
-  assert.deepEqual((await fingerprints(anna, "Bert")).sort(), (await fingerprints(bert, "Your devices")).sort());
-});
+await step(
+  "his new browser says what it cannot read, shares the chat with his app, and is announced to her",
+  async () => {
+    bert = await login(BERT);
+    await bert.open("Anna");
+    await bert.reads("cannot read what was sent before you logged in");
+    await bert.control(LOCK);
+    await bert.say("Secret from his page");
+    await Promise.all([
+      anna.reads("Secret from his page"),
+      app.reads("Secret from his page", BERT),
+    ]);
+    app.write(ANNA, "Secret from his app");
+    await bert.reads("You", "Secret from his app");
+    await anna.say("Secret for both");
+    await Promise.all([bert.reads("Secret for both"), app.reads("Secret for both")]);
+    await anna.sees("[role=status]", "Bert has a new device");
+    await anna.inspect("encryption-notice");
+    assert.deepEqual(
+      (await fingerprints(anna, "Bert")).sort(),
+      (await fingerprints(bert, "Your devices")).sort(),
+    );
+  },
+);
 await step("a logout warns, and removes the browser's keys from the server", async () => {
   await bert.press("Menu", "Log out");
   await bert.sees("p", "never read your earlier encrypted messages again");
@@ -217,41 +267,47 @@ await step("an untrusted browser has no keys, and asks before it writes in the c
   assert(!(await hasLoadedEncryption(bert)));
   await bert.page.close();
 });
-await step("a tab that cannot load the encryption asks before it writes, and still warns of a logout", async () => {
-  const page = await anna.page.browserContext().newPage();
-  const devtools = await page.createCDPSession();
-  await devtools.send("Network.enable");
-  await devtools.send("Network.setBlockedURLs", { urls: ["*/chat/encryption-*"] });
-  const tab = await visit(page);
-  await tab.open("Bert");
-  await tab.reads("Encryption could not start");
-  await tab.say("Secret that she keeps");
-  await tab.sees("p", "this browser cannot encrypt");
-  await tab.press("Cancel");
-  // Forwarding sees only the newest message of the chat, which is not encrypted.
-  await tab.onMessage("Public choice", "Forward");
-  await (await tab.sees("label", "Bert")).evaluate((row) => row.click());
-  await tab.press("Send");
-  await tab.sees("p", "this browser cannot encrypt");
-  await tab.press("Cancel", "Close", "Menu", "Log out");
-  await tab.sees("p", "never read your earlier encrypted messages again");
-  await page.close();
-});
-await step("a device that she does not trust gets nothing, and its messages have a warning", async () => {
-  await anna.press(LOCK, "Stop trusting");
-  await anna.sees(items("Bert"), "Not trusted");
-  await anna.press("Close");
-  app.write(ANNA, "Secret doubt");
-  await anna.reads("Secret doubt", "Somebody else may have written this");
-  await anna.sees("[role=status]", "Bert cannot read encrypted messages");
-  await anna.say("Public decision");
-  await anna.press("Turn off encryption and send");
-  await anna.reads("Public decision", "Sent");
-  await anna.lacks(MESSAGES, "Public decision", LOCK);
-  await anna.press("Chat options", "Encryption", "Trust", "Turn on encryption");
-  await anna.sees(items("Bert"), "Trusted");
-  await anna.press("Close");
-});
+await step(
+  "a tab that cannot load the encryption asks before it writes, and still warns of a logout",
+  async () => {
+    const page = await anna.page.browserContext().newPage();
+    const devtools = await page.createCDPSession();
+    await devtools.send("Network.enable");
+    await devtools.send("Network.setBlockedURLs", { urls: ["*/chat/encryption-*"] });
+    const tab = await visit(page);
+    await tab.open("Bert");
+    await tab.reads("Encryption could not start");
+    await tab.say("Secret that she keeps");
+    await tab.sees("p", "this browser cannot encrypt");
+    await tab.press("Cancel");
+    // Forwarding sees only the newest message of the chat, which is not encrypted.
+    await tab.onMessage("Public choice", "Forward");
+    await (await tab.sees("label", "Bert")).evaluate((row) => row.click());
+    await tab.press("Send");
+    await tab.sees("p", "this browser cannot encrypt");
+    await tab.press("Cancel", "Close", "Menu", "Log out");
+    await tab.sees("p", "never read your earlier encrypted messages again");
+    await page.close();
+  },
+);
+await step(
+  "a device that she does not trust gets nothing, and its messages have a warning",
+  async () => {
+    await anna.press(LOCK, "Stop trusting");
+    await anna.sees(items("Bert"), "Not trusted");
+    await anna.press("Close");
+    app.write(ANNA, "Secret doubt");
+    await anna.reads("Secret doubt", "Somebody else may have written this");
+    await anna.sees("[role=status]", "Bert cannot read encrypted messages");
+    await anna.say("Public decision");
+    await anna.press("Turn off encryption and send");
+    await anna.reads("Public decision", "Sent");
+    await anna.lacks(MESSAGES, "Public decision", LOCK);
+    await anna.press("Chat options", "Encryption", "Trust", "Turn on encryption");
+    await anna.sees(items("Bert"), "Trusted");
+    await anna.press("Close");
+  },
+);
 await step("a report has the text only if she agrees", async () => {
   app.write(ANNA, "Disclosed insult");
   await anna.reads("Disclosed insult");
@@ -260,33 +316,52 @@ await step("a report has the text only if she agrees", async () => {
   await anna.onMessage("Disclosed insult", "Report and block", "Include the decrypted message");
   await anna.inspect("encryption-report");
   await anna.press("Report and block", "Unblock");
-  const reports = (await succeed("report", "list", "--json")).trim().split("\n").map((line) => JSON.parse(line));
+  const reports = (await succeed("report", "list", "--json"))
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
   const shown = (await Promise.all(reports.map(({ id }) => succeed("report", "show", id)))).join();
   assert.match(shown, /Disclosed insult/);
   assert.doesNotMatch(shown, /Secret/);
 });
 await step("the server's files and log have none of the encrypted texts", async () => {
-  assert.deepEqual(app.lines.filter((line) => line.error), []);
+  assert.deepEqual(
+    app.lines.filter((line) => line.error),
+    [],
+  );
   await assertServerLacks(/Secret( |%20)/, { unencrypted: /Public greeting/, account: ANNA });
 });
-await step("when the host turns encryption off, her browser withdraws its keys and says what app users must do", async () => {
-  writeFileSync(CONFIG, readFileSync(CONFIG, "utf8").replace("[[hosts]]\n", "$&chat_encryption = false\n"));
-  await succeed("reload");
-  await anna.page.reload();
-  await anna.reads("Secret for both");
-  await anna.say("Public again");
-  await anna.reads("Public again", "Sent");
-  await anna.lacks(MESSAGES, "Public again", LOCK);
-  const { client } = await person("carla");
-  const list = xml("items", { node: "eu.siacs.conversations.axolotl.devicelist" });
-  const devices = () => client.iqCaller.get(xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, list), ANNA);
-  await until("her list of devices is empty", async () => !`${await devices()}`.includes("<device "));
+await step(
+  "when the host turns encryption off, her browser withdraws its keys and says what app users must do",
+  async () => {
+    writeFileSync(
+      CONFIG,
+      readFileSync(CONFIG, "utf8").replace("[[hosts]]\n", "$&chat_encryption = false\n"),
+    );
+    await succeed("reload");
+    await anna.page.reload();
+    await anna.reads("Secret for both");
+    await anna.say("Public again");
+    await anna.reads("Public again", "Sent");
+    await anna.lacks(MESSAGES, "Public again", LOCK);
+    const { client } = await person("carla");
+    const list = xml("items", { node: "eu.siacs.conversations.axolotl.devicelist" });
+    const devices = () =>
+      client.iqCaller.get(
+        xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, list),
+        ANNA,
+      );
+    await until(
+      "her list of devices is empty",
+      async () => !`${await devices()}`.includes("<device "),
+    );
 
-  const carla = await login(CARLA);
-  await carla.open("Family");
-  await carla.reads("has to turn off OMEMO");
-  await carla.inspect("encryption-off");
-  assert(!(await hasLoadedEncryption(carla)));
-});
+    const carla = await login(CARLA);
+    await carla.open("Family");
+    await carla.reads("has to turn off OMEMO");
+    await carla.inspect("encryption-off");
+    assert(!(await hasLoadedEncryption(carla)));
+  },
+);
 await checkWindows();
 await finish();

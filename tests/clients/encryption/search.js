@@ -13,9 +13,12 @@ const PHOTOS_AND_THEIR_KEYS = /IHDR|JFIF|aesgcm:/;
 export async function assertServerLacks(secrets, { unencrypted, account }) {
   // The database compresses stanzas, and an export does not.
   await succeed("export", `${dirname(CONFIG)}/export`);
-  const files = readdirSync(dirname(CONFIG), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const files = readdirSync(dirname(CONFIG), { recursive: true, withFileTypes: true }).filter(
+    (entry) => entry.isFile(),
+  );
   const paths = files.map(({ parentPath, name }) => `${parentPath}/${name}`);
-  const having = (pattern) => paths.filter((path) => pattern.test(path + readFileSync(path, "latin1")));
+  const having = (pattern) =>
+    paths.filter((path) => pattern.test(path + readFileSync(path, "latin1")));
   assert.match(having(unencrypted).join(), /export/);
   assert.match(having(new RegExp(account)).join(), /\/log\b/);
   assert.deepEqual([...having(secrets), ...having(PHOTOS_AND_THEIR_KEYS)], []);

@@ -6,7 +6,18 @@ import { mkdirSync } from "node:fs";
 import puppeteer from "puppeteer-core";
 import { administrator } from "./admin.js";
 import {
-  ORIGIN, checkWindows, discard, env, finish, follow, freshWindow, launch, screenshot, shows, step, watch,
+  ORIGIN,
+  checkWindows,
+  discard,
+  env,
+  finish,
+  follow,
+  freshWindow,
+  launch,
+  screenshot,
+  shows,
+  step,
+  watch,
 } from "./browser.js";
 import { CHATS, MESSAGES, items, login, user } from "./chat.js";
 import { accept, address, person, xml } from "./people.js";
@@ -22,26 +33,42 @@ let link, anna, room, phone;
 
 /** Starts Erika's browser, which keeps its profile. */
 async function startPhone() {
-  const options = { userDataDir: `${env.HOME}/erika`, defaultViewport: { width: 390, height: 844 } };
+  const options = {
+    userDataDir: `${env.HOME}/erika`,
+    defaultViewport: { width: 390, height: 844 },
+  };
   mkdirSync(options.userDataDir, { recursive: true });
-  const firefox = { browser: "firefox", executablePath: env.EIDER_TESTS_FIREFOX, acceptInsecureCerts: true };
-  const browser = await (env.EIDER_TESTS_FIREFOX ? puppeteer.launch({ ...options, ...firefox }) : launch(options));
+  const firefox = {
+    browser: "firefox",
+    executablePath: env.EIDER_TESTS_FIREFOX,
+    acceptInsecureCerts: true,
+  };
+  const browser = await (env.EIDER_TESTS_FIREFOX
+    ? puppeteer.launch({ ...options, ...firefox })
+    : launch(options));
   return user(watch(await browser.newPage()));
 }
 
 /** Puppeteer cannot switch Firefox's colour scheme. */
-const inspect = (name) => (env.EIDER_TESTS_FIREFOX ? screenshot(phone.page, name) : phone.inspect(name));
+const inspect = (name) =>
+  env.EIDER_TESTS_FIREFOX ? screenshot(phone.page, name) : phone.inspect(name);
 
 await step("one form creates the link and the group", async () => {
   await admin.open("Invite");
-  await admin.fill({ "Number of people": "5", "Add them to a new group": "Family", "Your name": "Romeo Berg", Note: "Reunion" });
+  await admin.fill({
+    "Number of people": "5",
+    "Add them to a new group": "Family",
+    "Your name": "Romeo Berg",
+    Note: "Reunion",
+  });
   await admin.sees("family-invite", "Add me to the new group");
   await admin.go("Create invitation");
   await admin.sees("family-link", "Family");
   link = await admin.page.$eval("#secret", (code) => code.textContent);
 });
 await step("four relatives accept, and an app finds the family's room", async () => {
-  for (const name of OTHERS) await (await accept(link, { display_name: name, new_password: password }, false)).close();
+  for (const name of OTHERS)
+    await (await accept(link, { display_name: name, new_password: password }, false)).close();
   anna = await person("anna.berg");
   [room] = await anna.rooms();
   assert.equal(await anna.join(room, "Anna Berg"), undefined);
@@ -49,58 +76,85 @@ await step("four relatives accept, and an app finds the family's room", async ()
   await admin.go("Invitations");
   assert.match((await admin.rows())[0], /Reunion .* Family 1 /);
 });
-await step("the fifth is in the chat without typing anything again, and sees everybody's name", async () => {
-  phone = await startPhone();
-  await phone.page.goto(link);
-  await phone.page.type("[name=display_name]", "Erika Berg");
-  await phone.page.type("[name=new_password]", password);
-  await follow(phone.page, "button");
-  await follow(phone.page, "[name=login] + button");
-  await phone.reads("Anna Berg", "Who brings the cake?");
-  await phone.say("I do");
-  assert.equal((await anna.hears("I do")).attrs.from, `${room}/Erika Berg`);
-  await screenshot(phone.page, "family-chat");
-  await phone.page.evaluate(() => history.back());
-  for (const name of [...OTHERS, "Romeo Berg"]) await phone.sees(items("People"), name);
-  assert((await anna.contacts()).includes("Erika Berg (Family)"));
-});
+await step(
+  "the fifth is in the chat without typing anything again, and sees everybody's name",
+  async () => {
+    phone = await startPhone();
+    await phone.page.goto(link);
+    await phone.page.type("[name=display_name]", "Erika Berg");
+    await phone.page.type("[name=new_password]", password);
+    await follow(phone.page, "button");
+    await follow(phone.page, "[name=login] + button");
+    await phone.reads("Anna Berg", "Who brings the cake?");
+    await phone.say("I do");
+    assert.equal((await anna.hears("I do")).attrs.from, `${room}/Erika Berg`);
+    await screenshot(phone.page, "family-chat");
+    await phone.page.evaluate(() => history.back());
+    for (const name of [...OTHERS, "Romeo Berg"]) await phone.sees(items("People"), name);
+    assert((await anna.contacts()).includes("Erika Berg (Family)"));
+  },
+);
 await step("the console shows names, roles, pictures and who is online", async () => {
-  const photo = await admin.page.screenshot({ encoding: "base64", clip: { x: 18, y: 19, width: 28, height: 28 } });
-  await anna.client.iqCaller.set(xml("vCard", { xmlns: "vcard-temp" }, xml("PHOTO", {}, xml("BINVAL", {}, photo))));
+  const photo = await admin.page.screenshot({
+    encoding: "base64",
+    clip: { x: 18, y: 19, width: 28, height: 28 },
+  });
+  await anna.client.iqCaller.set(
+    xml("vCard", { xmlns: "vcard-temp" }, xml("PHOTO", {}, xml("BINVAL", {}, photo))),
+  );
   await admin.go("Accounts");
   const rows = (await admin.rows()).join("\n");
-  for (const row of [/Anna Berg \S+ User Online/, /Bert Berg \S+ User Offline/, /romeo\S+ Administrator/]) assert.match(rows, row);
+  for (const row of [
+    /Anna Berg \S+ User Online/,
+    /Bert Berg \S+ User Offline/,
+    /romeo\S+ Administrator/,
+  ])
+    assert.match(rows, row);
   await admin.page.waitForFunction(() => document.querySelector("img.avatar").naturalWidth === 28);
   await admin.sees("family-accounts", "Erika Berg");
 });
-await step("she closes her browser, and returns logged in to 500 messages and a new group", async () => {
-  await succeed("group", "add", address("Chess"), ERIKA, env.EIDER_JULIET, "--room", `chess@conference.${env.EIDER_HOST}`);
-  await phone.sees(CHATS, "Chess");
-  await phone.sees(items("People"), env.EIDER_JULIET);
-  await phone.page.browser().close();
-  await succeed("group", "set", address("Chess"), "--remove", ERIKA);
-  const choir = `choir@conference.${env.EIDER_HOST}`;
-  await succeed("group", "add", address("Choir"), ERIKA, address("anna.berg"), "--room", choir);
-  for (let number = 1; number <= WAITING; number++) await anna.say(ERIKA, `line ${number}`);
-  await anna.join(choir, "Anna Berg");
-  await anna.say(choir, "Rehearsal at six", "groupchat");
-  await anna.hears("Rehearsal at six");
+await step(
+  "she closes her browser, and returns logged in to 500 messages and a new group",
+  async () => {
+    await succeed(
+      "group",
+      "add",
+      address("Chess"),
+      ERIKA,
+      env.EIDER_JULIET,
+      "--room",
+      `chess@conference.${env.EIDER_HOST}`,
+    );
+    await phone.sees(CHATS, "Chess");
+    await phone.sees(items("People"), env.EIDER_JULIET);
+    await phone.page.browser().close();
+    await succeed("group", "set", address("Chess"), "--remove", ERIKA);
+    const choir = `choir@conference.${env.EIDER_HOST}`;
+    await succeed("group", "add", address("Choir"), ERIKA, address("anna.berg"), "--room", choir);
+    for (let number = 1; number <= WAITING; number++) await anna.say(ERIKA, `line ${number}`);
+    await anna.join(choir, "Anna Berg");
+    await anna.say(choir, "Rehearsal at six", "groupchat");
+    await anna.hears("Rehearsal at six");
 
-  phone = await startPhone();
-  await phone.page.goto(`${ORIGIN}/chat/`);
-  await phone.sees(CHATS, "Choir", "Rehearsal at six");
-  await phone.sees(CHATS, "Anna Berg", `line ${WAITING}`, "99+ unread");
-  await shows(phone.page, "title", "(99+)");
-  await phone.open("Anna Berg");
-  await phone.reads("line");
-  await phone.say("Hi");
-  await anna.hears("Hi");
-  await phone.reads("Hi", "Sent");
-  const texts = (await phone.texts(`${MESSAGES} .text`)).slice(0, -1);
-  assert(texts.length >= 20);
-  assert.deepEqual(texts, texts.map((_, index) => `line ${WAITING - texts.length + 1 + index}`));
-  await phone.press("Back");
-});
+    phone = await startPhone();
+    await phone.page.goto(`${ORIGIN}/chat/`);
+    await phone.sees(CHATS, "Choir", "Rehearsal at six");
+    await phone.sees(CHATS, "Anna Berg", `line ${WAITING}`, "99+ unread");
+    await shows(phone.page, "title", "(99+)");
+    await phone.open("Anna Berg");
+    await phone.reads("line");
+    await phone.say("Hi");
+    await anna.hears("Hi");
+    await phone.reads("Hi", "Sent");
+    const texts = (await phone.texts(`${MESSAGES} .text`)).slice(0, -1);
+    assert(texts.length >= 20);
+    assert.deepEqual(
+      texts,
+      texts.map((_, index) => `line ${WAITING - texts.length + 1 + index}`),
+    );
+    await phone.press("Back");
+  },
+);
 await step("the group that she left meanwhile is gone, with its contacts", async () => {
   await phone.sees(items("People"), "Bert Berg");
   assert.doesNotMatch((await phone.texts("li")).join(), /chess|juliet/i);
@@ -113,36 +167,49 @@ await step("a search result opens at its message", async () => {
   assert(await (await phone.reads("line 123")).isIntersectingViewport());
   await phone.press("Back", "Clear");
 });
-await step("each member is listed once, and an open page follows the changes of groups", async () => {
-  await phone.open("Family");
-  const bert = await person("bert.berg");
-  await bert.join(room, "Bertie");
-  await bert.say(room, "I am online", "groupchat");
-  await phone.reads("I am online");
-  await phone.press("Chat options", "Group info");
-  await phone.sees(items("Members"), "David Berg");
-  await inspect("family-members");
-  assert.equal((await phone.texts(items("Members"))).length, 6);
+await step(
+  "each member is listed once, and an open page follows the changes of groups",
+  async () => {
+    await phone.open("Family");
+    const bert = await person("bert.berg");
+    await bert.join(room, "Bertie");
+    await bert.say(room, "I am online", "groupchat");
+    await phone.reads("I am online");
+    await phone.press("Chat options", "Group info");
+    await phone.sees(items("Members"), "David Berg");
+    await inspect("family-members");
+    assert.equal((await phone.texts(items("Members"))).length, 6);
 
-  await succeed("group", "set", address("Family"), "--remove", address("david.berg"));
-  await phone.lacks(items("Members"), "David Berg");
-  await phone.press("Close", "Back");
-  await succeed("group", "add", address("Garden"), ERIKA, "--room", `garden@conference.${env.EIDER_HOST}`);
-  await phone.sees(CHATS, "Garden");
-  await succeed("group", "set", address("Choir"), "--remove", ERIKA);
-  await phone.lacks(CHATS, "Rehearsal at six");
-});
-await step("she leaves a shared group's room and joins it again, and a relative logs in with his name", async () => {
-  await phone.open("Family");
-  await phone.press("Chat options", "Leave group", "Leave group");
-  await phone.lacks("[role=log]");
-  await phone.sees(CHATS, "Family", "no longer in this group");
-  await phone.open("Family");
-  await phone.press("Join again");
-  await phone.say("Back again");
-  await phone.reads("Back again", "Sent");
-  await (await login("Bert Berg")).page.close();
-});
+    await succeed("group", "set", address("Family"), "--remove", address("david.berg"));
+    await phone.lacks(items("Members"), "David Berg");
+    await phone.press("Close", "Back");
+    await succeed(
+      "group",
+      "add",
+      address("Garden"),
+      ERIKA,
+      "--room",
+      `garden@conference.${env.EIDER_HOST}`,
+    );
+    await phone.sees(CHATS, "Garden");
+    await succeed("group", "set", address("Choir"), "--remove", ERIKA);
+    await phone.lacks(CHATS, "Rehearsal at six");
+  },
+);
+await step(
+  "she leaves a shared group's room and joins it again, and a relative logs in with his name",
+  async () => {
+    await phone.open("Family");
+    await phone.press("Chat options", "Leave group", "Leave group");
+    await phone.lacks("[role=log]");
+    await phone.sees(CHATS, "Family", "no longer in this group");
+    await phone.open("Family");
+    await phone.press("Join again");
+    await phone.say("Back again");
+    await phone.reads("Back again", "Sent");
+    await (await login("Bert Berg")).page.close();
+  },
+);
 await discard(phone?.page.browser());
 await checkWindows();
 await step("the link does not admit a sixth person", async () => {

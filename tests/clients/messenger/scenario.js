@@ -3,12 +3,30 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:net";
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
-import { checkWindows, click, env, finish, freshWindow, ORIGIN, screenshot, shows, step } from "./browser.js";
+import {
+  checkWindows,
+  click,
+  env,
+  finish,
+  freshWindow,
+  ORIGIN,
+  screenshot,
+  shows,
+  step,
+} from "./browser.js";
 
 const TIMEOUT_MS = 90_000;
 const idOf = (login) => createHash("sha256").update(login).digest("hex").slice(0, 20);
@@ -43,18 +61,34 @@ async function freePorts(count) {
 }
 
 const isSource = (path) => !/\/messenger\/(node_modules|data|dist)$/.test(path);
-cpSync(`${env.REPOSITORY}/docs/examples/messenger`, directory, { recursive: true, filter: isSource });
+cpSync(`${env.REPOSITORY}/docs/examples/messenger`, directory, {
+  recursive: true,
+  filter: isSource,
+});
 const installed = `${env.REPOSITORY}/target/tools/messenger/node_modules`;
 mkdirSync(`${directory}/node_modules`);
-for (const name of readdirSync(installed)) symlinkSync(`${installed}/${name}`, `${directory}/node_modules/${name}`);
+for (const name of readdirSync(installed))
+  symlinkSync(`${installed}/${name}`, `${directory}/node_modules/${name}`);
 symlinkSync(`${env.REPOSITORY}/web/client`, `${directory}/node_modules/eider-client`);
 const config = readFileSync(`${directory}/eider.toml`, "utf8");
-writeFileSync(`${directory}/eider.toml`, config.replace("[[push.services]]", "$&\nnetworks = ['127.0.0.1/32']"));
+writeFileSync(
+  `${directory}/eider.toml`,
+  config.replace("[[push.services]]", "$&\nnetworks = ['127.0.0.1/32']"),
+);
 
 const [PORT, API_PORT, WEB_PORT] = await freePorts(3);
 const APP = `http://localhost:${PORT}`;
-const variables = { PATH: env.PATH, HOME: env.HOME, AWS_EC2_METADATA_DISABLED: "true", EIDER: binary, PORT, API_PORT, WEB_PORT };
-const eider = (...words) => run("env", "-i", "AWS_EC2_METADATA_DISABLED=true", binary, ...options, "--json", ...words);
+const variables = {
+  PATH: env.PATH,
+  HOME: env.HOME,
+  AWS_EC2_METADATA_DISABLED: "true",
+  EIDER: binary,
+  PORT,
+  API_PORT,
+  WEB_PORT,
+};
+const eider = (...words) =>
+  run("env", "-i", "AWS_EC2_METADATA_DISABLED=true", binary, ...options, "--json", ...words);
 let victim;
 if (members) {
   const [home] = JSON.parse(await eider("cluster", "home", `${idOf("bert")}@localhost`));
@@ -63,12 +97,18 @@ if (members) {
     NODE_EXTRA_CA_CERTS: env.EIDER_CA,
     CHAT_HOST: env.EIDER_HOST,
     CHAT_API_URL: members.find((member) => member !== victim).api,
-    CHAT_API_TOKEN: JSON.parse(await eider("token", "add", "messenger", "--scope", "all", "--host", "localhost")).token,
+    CHAT_API_TOKEN: JSON.parse(
+      await eider("token", "add", "messenger", "--scope", "all", "--host", "localhost"),
+    ).token,
     CHAT_WEB_URL: ORIGIN,
     CHAT_JWT_SECRET: env.EIDER_PASSWORD.repeat(2),
   });
 }
-const app = spawn("node", ["--import", "tsx", "start.ts"], { cwd: directory, env: variables, stdio: ["ignore", "pipe", 2] });
+const app = spawn("node", ["--import", "tsx", "start.ts"], {
+  cwd: directory,
+  env: variables,
+  stdio: ["ignore", "pipe", 2],
+});
 const appExit = once(app, "exit");
 process.on("exit", () => app.kill());
 let output = "";
@@ -95,7 +135,9 @@ async function logIn(user) {
 const lists = (page, ...rows) =>
   page.waitForFunction(
     (rows) => {
-      const shown = [...document.querySelectorAll("nav button")].map((row) => [...row.children].map((one) => one.textContent));
+      const shown = [...document.querySelectorAll("nav button")].map((row) =>
+        [...row.children].map((one) => one.textContent),
+      );
       return rows.every((row, index) => row === shown[index]?.join("|"));
     },
     {},
@@ -104,7 +146,11 @@ const lists = (page, ...rows) =>
 
 async function open(page, name) {
   await shows(page, "nav strong", name);
-  await page.$eval("nav", (nav, name) => [...nav.children].find((row) => row.firstChild.textContent === name).click(), name);
+  await page.$eval(
+    "nav",
+    (nav, name) => [...nav.children].find((row) => row.firstChild.textContent === name).click(),
+    name,
+  );
 }
 
 async function say(page, text) {
@@ -112,7 +158,8 @@ async function say(page, text) {
   await click(page, "#composer button:last-child");
 }
 
-const texts = (page) => page.evaluate(() => [...document.querySelectorAll("#messages p")].map((one) => one.textContent));
+const texts = (page) =>
+  page.evaluate(() => [...document.querySelectorAll("#messages p")].map((one) => one.textContent));
 const anna = await logIn("anna");
 let bert, carla;
 
@@ -132,7 +179,10 @@ await step("messages wait for a user's first login, and count as unread", async 
 
 await step("a deleted message disappears on both sides", async () => {
   await click(anna, "#messages li:last-child button");
-  for (const [page, other] of [[anna, "Bert"], [bert, "Anna"]]) {
+  for (const [page, other] of [
+    [anna, "Bert"],
+    [bert, "Anna"],
+  ]) {
     await lists(page, `${other}||Is Saturday fine?`);
     assert.deepEqual(await texts(page), ["Is Saturday fine?"]);
   }
@@ -153,7 +203,10 @@ await step("an attachment is shown", async () => {
   const picture = await anna.evaluate(() => {
     const canvas = document.createElement("canvas");
     const context = canvas.getContext("2d");
-    for (const [colour, path] of [["#bfe0f5", "M0 0H300V150H0"], ["#4d7c68", "M0 150L90 40L150 105L210 60L300 150"]]) {
+    for (const [colour, path] of [
+      ["#bfe0f5", "M0 0H300V150H0"],
+      ["#4d7c68", "M0 150L90 40L150 105L210 60L300 150"],
+    ]) {
       context.fillStyle = colour;
       context.fill(new Path2D(path));
     }
@@ -167,12 +220,28 @@ await step("an attachment is shown", async () => {
 });
 
 await step("reading a group and changing its flags reach the user's other device", async () => {
-  const act = (label) => shows(bert, "#actions button", label).then(() =>
-    bert.$$eval("#actions button", (all, label) => all.find((one) => one.textContent === label).click(), label));
+  const act = (label) =>
+    shows(bert, "#actions button", label).then(() =>
+      bert.$$eval(
+        "#actions button",
+        (all, label) => all.find((one) => one.textContent === label).click(),
+        label,
+      ),
+    );
   const laptop = await logIn("bert");
-  await lists(laptop, "Hiking||Attachment", "Anna||Is Saturday fine?", "Company|1|Welcome to Company!");
+  await lists(
+    laptop,
+    "Hiking||Attachment",
+    "Anna||Is Saturday fine?",
+    "Company|1|Welcome to Company!",
+  );
   await open(bert, "Company");
-  await lists(laptop, "Hiking||Attachment", "Anna||Is Saturday fine?", "Company||Welcome to Company!");
+  await lists(
+    laptop,
+    "Hiking||Attachment",
+    "Anna||Is Saturday fine?",
+    "Company||Welcome to Company!",
+  );
   await act("Pin");
   await lists(laptop, "Company||Welcome to Company!");
   await act("Mute");
@@ -217,13 +286,29 @@ if (members && env.EIDER_TESTS_LONG) {
     const page = readFileSync(`${env.REPOSITORY}/docs/integrate/messenger.md`, "utf8");
     const frame = readFileSync(`${env.REPOSITORY}/tests/clients/messenger/Android.java`, "utf8");
     const [, imports, statements] = page.match(/```java\n((?:import [^\n]*\n)*)(.*?)```/s);
-    writeFileSync(`${directory}/Android.java`, imports + frame.replace("// The manual's code", statements));
-    const classpath = readFileSync(`${env.REPOSITORY}/target/clients/smack/classpath`, "utf8").trim();
+    writeFileSync(
+      `${directory}/Android.java`,
+      imports + frame.replace("// The manual's code", statements),
+    );
+    const classpath = readFileSync(
+      `${env.REPOSITORY}/target/clients/smack/classpath`,
+      "utf8",
+    ).trim();
     const { token } = await (await fetch(`${APP}/login?user=anna`, { method: "POST" })).json();
     const headers = { Authorization: `Bearer ${variables.CHAT_API_TOKEN}` };
-    const rooms = await (await fetch(`${variables.CHAT_API_URL}/api/v1/room-list?host=localhost`, { headers })).json();
+    const rooms = await (
+      await fetch(`${variables.CHAT_API_URL}/api/v1/room-list?host=localhost`, { headers })
+    ).json();
     const group = rooms.result.find(({ name }) => name === "Hiking");
-    const printed = await run("java", "-cp", classpath, "Android.java", token, group.room, idOf("anna"));
+    const printed = await run(
+      "java",
+      "-cp",
+      classpath,
+      "Android.java",
+      token,
+      group.room,
+      idOf("anna"),
+    );
     assert.match(printed, new RegExp(`${idOf("bert")}@localhost 0 Is Saturday`));
     assert.match(printed, /history Where are we going/);
     await shows(bert, "#messages a", "Android.java");
@@ -240,7 +325,10 @@ if (members) {
       await shows(page, "#messages p", "Still there?");
       await shows(page, "#messages p", "Still here");
       await shows(page, "#messages p", before[0]);
-      assert.deepEqual((await texts(page)).sort(), [...before, "Still there?", "Still here"].sort());
+      assert.deepEqual(
+        (await texts(page)).sort(),
+        [...before, "Still there?", "Still here"].sort(),
+      );
     }
     await screenshot(bert, "messenger-failover");
   });
@@ -249,30 +337,47 @@ if (members) {
 await step("a message for a closed page becomes a notification", async () => {
   await say(bert, "We leave at nine");
   const isWanted = (text) => text.includes("We leave at nine");
-  const data = await until("the push message", () => pushService.getNotifications(subscription).messages.find(isWanted));
+  const data = await until("the push message", () =>
+    pushService.getNotifications(subscription).messages.find(isWanted),
+  );
   const devTools = await carla.createCDPSession();
   let registrationId;
-  devTools.on("ServiceWorker.workerRegistrationUpdated", (event) => (registrationId ??= event.registrations[0]?.registrationId));
+  devTools.on(
+    "ServiceWorker.workerRegistrationUpdated",
+    (event) => (registrationId ??= event.registrations[0]?.registrationId),
+  );
   await devTools.send("ServiceWorker.enable");
   await until("the service worker", () => registrationId);
   // Chromium stops a worker that is idle.
   await devTools.send("ServiceWorker.startWorker", { scopeURL: `${APP}/` });
-  const worker = await (await carla.browserContext().waitForTarget((one) => one.type() === "service_worker")).worker();
+  const worker = await (
+    await carla.browserContext().waitForTarget((one) => one.type() === "service_worker")
+  ).worker();
   // Asking Chromium for its notifications would cancel one that is about to appear.
-  await worker.evaluate(() => (self.registration.showNotification = async (title, { body }) => (self.shown = body)));
+  await worker.evaluate(
+    () => (self.registration.showNotification = async (title, { body }) => (self.shown = body)),
+  );
   await devTools.send("ServiceWorker.deliverPushMessage", { origin: APP, registrationId, data });
-  assert.match(await until("the notification", () => worker.evaluate(() => self.shown)), /^Bert: We leave at nine/);
+  assert.match(
+    await until("the notification", () => worker.evaluate(() => self.shown)),
+    /^Bert: We leave at nine/,
+  );
 });
 
 await step("a user who logs out is offline", async () => {
   await shows(anna, ".online", "Bert");
   await click(bert, "#logout");
-  await anna.waitForFunction(() => [...document.querySelectorAll(".online")].every((one) => one.textContent !== "Bert"));
+  await anna.waitForFunction(() =>
+    [...document.querySelectorAll(".online")].every((one) => one.textContent !== "Bert"),
+  );
   await anna.setViewport({ width: 390, height: 760 });
   await screenshot(anna, "messenger-phone");
 });
 
-if (!members) await step("the type checker and the linter accept the example", () => run("npm", "run", "check"));
+if (!members)
+  await step("the type checker and the linter accept the example", () =>
+    run("npm", "run", "check"),
+  );
 app.kill();
 await appExit;
 await finish();

@@ -2,7 +2,17 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import {
-  ORIGIN, TIMEOUT_MS, checkWindows, click, env, finish, freshWindow, screenshot, shows, step, storedData,
+  ORIGIN,
+  TIMEOUT_MS,
+  checkWindows,
+  click,
+  env,
+  finish,
+  freshWindow,
+  screenshot,
+  shows,
+  step,
+  storedData,
 } from "./browser.js";
 import { chatWith, enterChat, logOut, say } from "./converse.js";
 
@@ -51,7 +61,10 @@ let romeo;
 let juliet;
 const sent = [[], []];
 await step("two windows log in and publish their keys", async () => {
-  [romeo, juliet] = await Promise.all([loginWithKeys(env.EIDER_ROMEO, sent[0]), loginWithKeys(env.EIDER_JULIET, sent[1])]);
+  [romeo, juliet] = await Promise.all([
+    loginWithKeys(env.EIDER_ROMEO, sent[0]),
+    loginWithKeys(env.EIDER_JULIET, sent[1]),
+  ]);
 });
 await step("an encrypted chat", async () => {
   await chatWith(romeo, env.EIDER_JULIET);
@@ -63,7 +76,8 @@ await step("an encrypted chat", async () => {
   await say(juliet, "a secret answer");
   await shows(romeo, ".chat-msg__text", "a secret answer");
   for (const stanzas of sent.map((frames) => frames.join("\n"))) {
-    if (stanzas.includes("a secret") || !stanzas.includes("<payload>")) throw new Error(`not encrypted: ${stanzas}`);
+    if (stanzas.includes("a secret") || !stanzas.includes("<payload>"))
+      throw new Error(`not encrypted: ${stanzas}`);
   }
 });
 await screenshot(romeo, "omemo");

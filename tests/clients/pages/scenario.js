@@ -1,6 +1,18 @@
 // From an invitation to a chat: Romeo invites on the account page, and a friend scans the code, signs up and writes to him.
 import { inspect } from "./admin.js";
-import { ORIGIN, checkWindows, env, finish, follow, freshWindow, phone, scan, screenshot, see, step } from "./browser.js";
+import {
+  ORIGIN,
+  checkWindows,
+  env,
+  finish,
+  follow,
+  freshWindow,
+  phone,
+  scan,
+  screenshot,
+  see,
+  step,
+} from "./browser.js";
 import { items, login, user } from "./chat.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
@@ -32,17 +44,25 @@ await step("Romeo creates an invitation, whose QR code contains the link", async
   await see(romeo, link, "account-invited");
   if ((await romeo.browserContext().cookies()).length) throw new Error("the page has set a cookie");
 });
-await step("the invitation fits a small dark screen in every language, and its QR code is readable", async () => {
-  const page = await phone("iPhone SE");
-  await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "dark" }]);
-  const buttons = { de: "Konto erstellen", es: "Crear cuenta", fr: "Créer le compte", zh: "创建账号" };
-  for (const [language, button] of Object.entries(buttons)) {
-    await page.setExtraHTTPHeaders({ "Accept-Language": language });
-    await page.goto(link);
-    await see(page, button, `invitation-${language}`);
-  }
-  if ((await scan(page)) !== link) throw new Error("the code contains another link");
-});
+await step(
+  "the invitation fits a small dark screen in every language, and its QR code is readable",
+  async () => {
+    const page = await phone("iPhone SE");
+    await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "dark" }]);
+    const buttons = {
+      de: "Konto erstellen",
+      es: "Crear cuenta",
+      fr: "Créer le compte",
+      zh: "创建账号",
+    };
+    for (const [language, button] of Object.entries(buttons)) {
+      await page.setExtraHTTPHeaders({ "Accept-Language": language });
+      await page.goto(link);
+      await see(page, button, `invitation-${language}`);
+    }
+    if ((await scan(page)) !== link) throw new Error("the code contains another link");
+  },
+);
 await step("the invitation passes axe-core", async () => {
   const page = await freshWindow();
   await page.goto(link);

@@ -10,7 +10,9 @@ const originalConfig = readFileSync(file, "utf8");
 /** Runs a command, with the tests' password as its input. */
 export const eider = (...words) =>
   new Promise((resolve) => {
-    const child = execFile(program, [...options, ...words], (error, output) => resolve({ error, output }));
+    const child = execFile(program, [...options, ...words], (error, output) =>
+      resolve({ error, output }),
+    );
     child.stdin.on("error", () => {}).end(process.env.EIDER_PASSWORD);
   });
 
@@ -23,9 +25,15 @@ export async function succeed(...words) {
 
 /** Replaces the push services, and adds other sections. */
 export async function configure(services, sections = "") {
-  const lines = (service) => Object.entries(service).map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
-  const base = services.length ? originalConfig.replace("[[hosts]]\n", "$&rooms.subscriptions = true\n") : originalConfig;
-  writeFileSync(file, [base, sections, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"));
+  const lines = (service) =>
+    Object.entries(service).map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
+  const base = services.length
+    ? originalConfig.replace("[[hosts]]\n", "$&rooms.subscriptions = true\n")
+    : originalConfig;
+  writeFileSync(
+    file,
+    [base, sections, ...services.flatMap((one) => ["[[push.services]]", ...lines(one)])].join("\n"),
+  );
   await succeed("reload");
 }
 

@@ -5,7 +5,15 @@ import { createServer } from "node:net";
 import { xml } from "@xmpp/client";
 import { check, env, finish, make, say, step } from "./client.js";
 import { configure, eider, succeed, until } from "./eider.js";
-import { RETRY_AFTER_SECONDS, apns, fcm, requests, violations, webPush, webhook } from "./services.js";
+import {
+  RETRY_AFTER_SECONDS,
+  apns,
+  fcm,
+  requests,
+  violations,
+  webPush,
+  webhook,
+} from "./services.js";
 
 const NS = "urn:eider:push:0";
 const test = (name, work) => step(name, () => work().then(() => check(name, true)));
@@ -13,7 +21,8 @@ const test = (name, work) => step(name, () => work().then(() => check(name, true
 async function online(account, resource) {
   // SCRAM costs xmpp.js seconds of CPU time. With PLAIN it sends one byte per character, so it is given UTF-8 in that form.
   const password = Buffer.from(env.EIDER_PASSWORD).toString("latin1");
-  const credentials = (authenticate) => authenticate({ username: account.split("@")[0], password }, "PLAIN");
+  const credentials = (authenticate) =>
+    authenticate({ username: account.split("@")[0], password }, "PLAIN");
   const client = make(account, resource, undefined, { credentials, timeout: 30_000 });
   await client.start();
   return client;
@@ -26,35 +35,54 @@ async function newAccount(name) {
 }
 
 function enable(client, device, node) {
-  const fields = Object.entries(device).map(([name, value]) => xml("field", { var: name }, xml("value", {}, value)));
+  const fields = Object.entries(device).map(([name, value]) =>
+    xml("field", { var: name }, xml("value", {}, value)),
+  );
   const form = xml("x", { xmlns: "jabber:x:data", type: "submit" }, ...fields);
-  return client.iqCaller.set(xml("enable", { xmlns: "urn:xmpp:push:0", jid: env.EIDER_HOST, node }, form));
+  return client.iqCaller.set(
+    xml("enable", { xmlns: "urn:xmpp:push:0", jid: env.EIDER_HOST, node }, form),
+  );
 }
 
 /** Registers devices, and goes offline. */
 async function register(account, ...devices) {
   const phone = await online(account, "phone");
   for (const device of devices) await enable(phone, device);
-  await phone.iqCaller.set(xml("query", "jabber:iq:roster", xml("item", { jid: env.EIDER_ROMEO, name: "Romeo" })));
+  await phone.iqCaller.set(
+    xml("query", "jabber:iq:roster", xml("item", { jid: env.EIDER_ROMEO, name: "Romeo" })),
+  );
   await phone.stop();
 }
 
-const deviceOf = async (service, fate = 200) => ({ service: service.config.kind, ...(await service.device(fate)) });
-const sentTo = (device) => requests.filter((one) => one.token === (device.device_id ?? device.fid ?? device.endpoint));
+const deviceOf = async (service, fate = 200) => ({
+  service: service.config.kind,
+  ...(await service.device(fate)),
+});
+const sentTo = (device) =>
+  requests.filter((one) => one.token === (device.device_id ?? device.fid ?? device.endpoint));
 const gets = (device, body) =>
-  until(`${device.service} gets ${body}`, () => sentTo(device).find((one) => one.accepted && one.shown?.body === body));
-const message = (to, id, text, ...more) => xml("message", { type: "chat", to, id }, xml("body", {}, text), ...more);
+  until(`${device.service} gets ${body}`, () =>
+    sentTo(device).find((one) => one.accepted && one.shown?.body === body),
+  );
+const message = (to, id, text, ...more) =>
+  xml("message", { type: "chat", to, id }, xml("body", {}, text), ...more);
 
 /** The badge of an alert. On a busy machine it follows in a notification of its own, which a browser does not get. */
 async function checkBadge(device, { badge }, expected) {
   if (badge !== undefined) return assert.equal(Number(badge), expected);
   if (device.endpoint) return;
-  await until("the badge follows", () => sentTo(device).some(({ data }) => data?.type === "badge" && Number(data.badge) === expected));
+  await until("the badge follows", () =>
+    sentTo(device).some(({ data }) => data?.type === "badge" && Number(data.badge) === expected),
+  );
 }
 
 async function pushTest(account) {
   const { output } = await eider("--json", "push", "test", account);
-  return output.split("\n").filter(Boolean).map((line) => JSON.parse(line)).filter((one) => one.outcome);
+  return output
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => JSON.parse(line))
+    .filter((one) => one.outcome);
 }
 
 async function isFailing(name) {
@@ -62,7 +90,10 @@ async function isFailing(name) {
   return metrics.includes(`eider_push_service_failing{service="${name}"} 1`);
 }
 
-const [romeo, juliet] = [await online(env.EIDER_ROMEO, "desk"), await online(env.EIDER_JULIET, "desk")];
+const [romeo, juliet] = [
+  await online(env.EIDER_ROMEO, "desk"),
+  await online(env.EIDER_JULIET, "desk"),
+];
 const vapidKey = async () => (await romeo.iqCaller.get(xml("vapid", NS))).text();
 const services = await Promise.all([apns(), fcm(), webhook(), webPush(vapidKey)]);
 const [apple, google, backend, browser] = services;
@@ -72,7 +103,14 @@ await configure([
   { ...apple.config, name: "private" },
   { ...backend.config, name: "shared", shared_tokens: true },
   { kind: "webpush", name: "public-only" },
-  { ...configs[1], name: "shop", android_channel: "chats", sound: "ping", "data.app": "shop", "texts.invitation": "Einladung" },
+  {
+    ...configs[1],
+    name: "shop",
+    android_channel: "chats",
+    sound: "ping",
+    "data.app": "shop",
+    "texts.invitation": "Einladung",
+  },
 ]);
 
 async function answers(service) {
@@ -82,7 +120,10 @@ async function answers(service) {
   await register(account, ...devices);
   await romeo.send(message(account, "m1", 'Good "night" 🌙'));
   const { shown, data } = await gets(working, 'Good "night" 🌙');
-  assert.deepEqual([shown.title, data.type, data.chat, data.id], ["Romeo", "message", env.EIDER_ROMEO, "m1"]);
+  assert.deepEqual(
+    [shown.title, data.type, data.chat, data.id],
+    ["Romeo", "message", env.EIDER_ROMEO, "m1"],
+  );
   await checkBadge(working, data, 1);
   await until("each device is tried", () => devices.every((device) => sentTo(device).length));
   await juliet.send(say(account, "🌙".repeat(2000)));
@@ -90,16 +131,26 @@ async function answers(service) {
   for (const device of delayed) {
     const retry = await gets(device, 'Good "night" 🌙');
     // APNs sends no Retry-After.
-    assert(service === apple || retry.at - sentTo(device)[0].at >= RETRY_AFTER_SECONDS * 1000, "retried too early");
+    assert(
+      service === apple || retry.at - sentTo(device)[0].at >= RETRY_AFTER_SECONDS * 1000,
+      "retried too early",
+    );
     await gets(device, "🌙".repeat(255));
   }
-  assert.deepEqual((await pushTest(account)).map((one) => one.outcome), ["accepted", "accepted", "accepted"]);
+  assert.deepEqual(
+    (await pushTest(account)).map((one) => one.outcome),
+    ["accepted", "accepted", "accepted"],
+  );
   assert.equal(Number((await gets(working, "Test notification")).data.badge), 2);
   assert.equal(sentTo(dead).length, 1);
 }
 
 async function changes() {
-  const [account, phone, web] = [await newAccount("changes"), await deviceOf(apple), await deviceOf(browser)];
+  const [account, phone, web] = [
+    await newAccount("changes"),
+    await deviceOf(apple),
+    await deviceOf(browser),
+  ];
   await register(account, phone, web);
   await juliet.send(message(account, "j1", "Read me"));
   const read = await gets(phone, "Read me");
@@ -107,23 +158,48 @@ async function changes() {
   const first = await gets(phone, "Helo");
   await juliet.send(message(account, "j2", "And me"));
   await gets(phone, "And me");
-  await romeo.send(message(account, "m2", "Hello", xml("replace", { xmlns: "urn:xmpp:message-correct:0", id: "m1" })));
+  await romeo.send(
+    message(
+      account,
+      "m2",
+      "Hello",
+      xml("replace", { xmlns: "urn:xmpp:message-correct:0", id: "m1" }),
+    ),
+  );
   const edit = await gets(phone, "Hello");
   await gets(web, "Hello");
-  await romeo.send(message(account, "m3", "fallback", xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: "m1" })));
+  await romeo.send(
+    message(
+      account,
+      "m3",
+      "fallback",
+      xml("retract", { xmlns: "urn:xmpp:message-retract:1", id: "m1" }),
+    ),
+  );
   const desk = await online(account, "desk");
   const marker = xml("displayed", { xmlns: "urn:xmpp:chat-markers:0", id: "j2" });
   await desk.send(xml("message", { type: "chat", to: env.EIDER_JULIET }, marker));
   const retraction = await gets(phone, "Message deleted");
-  assert.deepEqual([first, edit, retraction].map((one) => one.data.aps.sound), ["default", undefined, undefined]);
+  assert.deepEqual(
+    [first, edit, retraction].map((one) => one.data.aps.sound),
+    ["default", undefined, undefined],
+  );
   // The retraction follows an alert of another chat, so APNs must store neither it nor the edit.
-  assert.deepEqual([first, edit, retraction].map((one) => Number(one["apns-expiration"]) > 0), [true, false, false]);
+  assert.deepEqual(
+    [first, edit, retraction].map((one) => Number(one["apns-expiration"]) > 0),
+    [true, false, false],
+  );
   assert.equal(new Set([first, edit, retraction].map((one) => one["apns-collapse-id"])).size, 1);
   assert.notEqual(first.data.tag, read.data.tag);
-  const { data } = await until("the chat is cleared", () => sentTo(phone).find((one) => one.accepted && one.data.type === "read"));
+  const { data } = await until("the chat is cleared", () =>
+    sentTo(phone).find((one) => one.accepted && one.data.type === "read"),
+  );
   assert.equal(data.tag, read.data.tag);
   await gets(web, "Message deleted");
-  assert(sentTo(web).every((one) => one.shown.body), "a browser got a notification with nothing to show");
+  assert(
+    sentTo(web).every((one) => one.shown.body),
+    "a browser got a notification with nothing to show",
+  );
 }
 
 async function variants() {
@@ -138,7 +214,9 @@ async function variants() {
   assert.deepEqual([data.body, fid], ["secret", dataOnly.fid]);
   const audio = xml("description", { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: "audio" });
   const propose = xml("propose", { xmlns: "urn:xmpp:jingle-message:0", id: "c1" }, audio);
-  await romeo.send(xml("message", { type: "chat", to: account }, propose, xml("store", "urn:xmpp:hints")));
+  await romeo.send(
+    xml("message", { type: "chat", to: account }, propose, xml("store", "urn:xmpp:hints")),
+  );
   const call = await gets(voip, undefined);
   assert.deepEqual([call["apns-push-type"], call.data.call_id], ["voip", "c1"]);
   assert(Number(call["apns-expiration"]) <= Date.now() / 1000 + 5, "a call is stored for too long");
@@ -150,23 +228,50 @@ async function variants() {
 
 async function groups() {
   const [account, author] = [await newAccount("reader"), await newAccount("author")];
-  const [android, iphone] = [{ ...(await deviceOf(google)), service: "shop" }, await deviceOf(apple)];
+  const [android, iphone] = [
+    { ...(await deviceOf(google)), service: "shop" },
+    await deviceOf(apple),
+  ];
   const room = `push-trip@conference.${env.EIDER_HOST}`;
   await register(account, android);
   await register(author, iphone);
   await succeed("user", "profile", author, "--name", "王芳");
-  await succeed("room", "create", room, "roomname=Trip", "membersonly=1", "whois=anyone", "--owner", author, "--member", account);
+  await succeed(
+    "room",
+    "create",
+    room,
+    "roomname=Trip",
+    "membersonly=1",
+    "whois=anyone",
+    "--owner",
+    author,
+    "--member",
+    account,
+  );
   const { shown, data, webpush } = await gets(android, "Einladung");
-  assert.deepEqual([shown.title, shown.channelId, shown.sound, data.app], ["Trip", "chats", "ping", "shop"]);
+  assert.deepEqual(
+    [shown.title, shown.channelId, shown.sound, data.app],
+    ["Trip", "chats", "ping", "shop"],
+  );
   assert.deepEqual([webpush.notification.body, webpush.headers.Topic], ["Einladung", data.tag]);
   const desk = await online(author, "desk");
-  await desk.send(xml("presence", { to: `${room}/Ghost` }, xml("x", "http://jabber.org/protocol/muc")));
+  await desk.send(
+    xml("presence", { to: `${room}/Ghost` }, xml("x", "http://jabber.org/protocol/muc")),
+  );
   await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));
-  const write = (text) => desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
+  const write = (text) =>
+    desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
   await write("Hello");
   await gets(android, "王芳: Hello");
   const url = "https://example.org/beach.jpg";
-  await desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, url), xml("x", "jabber:x:oob", xml("url", {}, url))));
+  await desk.send(
+    xml(
+      "message",
+      { type: "groupchat", to: room },
+      xml("body", {}, url),
+      xml("x", "jabber:x:oob", xml("url", {}, url)),
+    ),
+  );
   await gets(android, "王芳: Photo");
   await succeed("room", "set", room, "whois=moderators");
   await write("Boo");
@@ -175,19 +280,47 @@ async function groups() {
 }
 
 async function moderation() {
-  const [account, author, phone] = [await newAccount("pupil"), await newAccount("teacher"), await deviceOf(backend)];
+  const [account, author, phone] = [
+    await newAccount("pupil"),
+    await newAccount("teacher"),
+    await deviceOf(backend),
+  ];
   const room = `push-class@conference.${env.EIDER_HOST}`;
   await succeed("user", "profile", author, "--name", "Ms Lee");
-  await succeed("room", "create", room, "membersonly=1", "--owner", author, "--member", account, "--subscribe");
+  await succeed(
+    "room",
+    "create",
+    room,
+    "membersonly=1",
+    "--owner",
+    author,
+    "--member",
+    account,
+    "--subscribe",
+  );
   await register(account, phone);
   const desk = await online(author, "desk");
-  await desk.send(xml("presence", { to: `${room}/push-teacher` }, xml("x", "http://jabber.org/protocol/muc")));
+  await desk.send(
+    xml("presence", { to: `${room}/push-teacher` }, xml("x", "http://jabber.org/protocol/muc")),
+  );
   await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));
-  for (const text of ["Kept", "Gone"]) await desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
-  const { id } = (await desk.stanza("the echo", (stanza) => stanza.getChildText("body") === "Gone")).getChild("stanza-id").attrs;
+  for (const text of ["Kept", "Gone"])
+    await desk.send(xml("message", { type: "groupchat", to: room }, xml("body", {}, text)));
+  const { id } = (
+    await desk.stanza("the echo", (stanza) => stanza.getChildText("body") === "Gone")
+  ).getChild("stanza-id").attrs;
   await gets(phone, "Ms Lee: Gone");
-  await desk.iqCaller.set(xml("moderate", { xmlns: "urn:xmpp:message-moderate:1", id }, xml("retract", "urn:xmpp:message-retract:1")), room);
-  const { shown } = await until("the earlier message is shown", () => sentTo(phone).find((one) => one.data.type === "edit"));
+  await desk.iqCaller.set(
+    xml(
+      "moderate",
+      { xmlns: "urn:xmpp:message-moderate:1", id },
+      xml("retract", "urn:xmpp:message-retract:1"),
+    ),
+    room,
+  );
+  const { shown } = await until("the earlier message is shown", () =>
+    sentTo(phone).find((one) => one.data.type === "edit"),
+  );
   assert.equal(shown.body, "Ms Lee: Kept");
 }
 
@@ -199,9 +332,13 @@ async function reinstalled() {
   await pushTest(account);
   await register(account, after);
   await romeo.send(say(account, "still there?"));
-  await until("both are tried", () => [before, after].every((device) => sentTo(device).length === 2));
+  await until("both are tried", () =>
+    [before, after].every((device) => sentTo(device).length === 2),
+  );
   await juliet.send(say(account, "and now?"));
-  await until("both are kept", () => [before, after].every((device) => sentTo(device).length === 3));
+  await until("both are kept", () =>
+    [before, after].every((device) => sentTo(device).length === 3),
+  );
 }
 
 async function muting() {
@@ -209,7 +346,10 @@ async function muting() {
   await register(account, phone);
   const desk = await online(account, "desk");
   await desk.iqCaller.set(xml("mute", { xmlns: NS, jid: env.EIDER_ROMEO, seconds: 3600 }));
-  assert.equal((await desk.iqCaller.get(xml("mute", NS))).getChild("chat").attrs.jid, env.EIDER_ROMEO);
+  assert.equal(
+    (await desk.iqCaller.get(xml("mute", NS))).getChild("chat").attrs.jid,
+    env.EIDER_ROMEO,
+  );
   await romeo.send(say(`${desk.jid}`, "muted"));
   await desk.stanza("the muted message", (stanza) => stanza.getChildText("body") === "muted");
   await juliet.send(say(account, "another chat"));
@@ -217,26 +357,44 @@ async function muting() {
   await desk.iqCaller.set(xml("mute", { xmlns: NS, jid: env.EIDER_ROMEO, seconds: 0 }));
   await romeo.send(say(account, "unmuted"));
   await gets(phone, "unmuted");
-  assert.deepEqual(sentTo(phone).map((one) => one.shown.body), ["another chat", "unmuted"]);
+  assert.deepEqual(
+    sentTo(phone).map((one) => one.shown.body),
+    ["another chat", "unmuted"],
+  );
 }
 
 async function ownership() {
-  const [first, second, phone] = [await newAccount("first"), await newAccount("second"), await deviceOf(backend)];
+  const [first, second, phone] = [
+    await newAccount("first"),
+    await newAccount("second"),
+    await deviceOf(backend),
+  ];
   const registered = async (account) => (await pushTest(account)).map((one) => one.app_server);
-  for (const account of [first, second]) await register(account, phone, { ...phone, service: "shared" });
-  assert.deepEqual([await registered(first), await registered(second)], [["shared"], ["webhook", "shared"]]);
+  for (const account of [first, second])
+    await register(account, phone, { ...phone, service: "shared" });
+  assert.deepEqual(
+    [await registered(first), await registered(second)],
+    [["shared"], ["webhook", "shared"]],
+  );
   const client = await online(first, "phone");
-  for (const service of [backend, google]) await enable(client, await deviceOf(service), "same-node");
+  for (const service of [backend, google])
+    await enable(client, await deviceOf(service), "same-node");
   assert.deepEqual(await registered(first), ["shared", "fcm"]);
 }
 
 async function refusals() {
   let connections = 0;
-  const internal = createServer((socket) => socket.destroy(void connections++)).listen(0, "127.0.0.1");
+  const internal = createServer((socket) => socket.destroy(void connections++)).listen(
+    0,
+    "127.0.0.1",
+  );
   await once(internal, "listening");
   const { port } = internal.address();
   const account = await newAccount("refusals");
-  const [client, web] = [await online(account, "phone"), { ...(await deviceOf(browser)), service: "public-only" }];
+  const [client, web] = [
+    await online(account, "phone"),
+    { ...(await deviceOf(browser)), service: "public-only" },
+  ];
   for (const device of [
     { ...web, endpoint: `https://127.0.0.1:${port}/` },
     { ...web, endpoint: `https://[::ffff:127.0.0.1]:${port}/` },
@@ -246,16 +404,24 @@ async function refusals() {
     { service: "apns", device_id: "00", topic: "org.example.other" },
     { service: "apns" },
   ]) {
-    await assert.rejects(enable(client, device), { condition: "not-acceptable" }, JSON.stringify(device));
+    await assert.rejects(
+      enable(client, device),
+      { condition: "not-acceptable" },
+      JSON.stringify(device),
+    );
   }
-  await assert.rejects(enable(client, { service: "unknown", device_id: "00" }), { condition: "item-not-found" });
+  await assert.rejects(enable(client, { service: "unknown", device_id: "00" }), {
+    condition: "item-not-found",
+  });
   await enable(client, { ...web, endpoint: `https://localhost:${port}/` });
   assert.match((await pushTest(account))[0].error, /no public HTTPS address/);
   assert.equal(connections, 0);
 }
 
 await Promise.all([
-  ...services.map((one) => test(`${one.config.kind}: success, a dead token, throttling and an outage`, () => answers(one))),
+  ...services.map((one) =>
+    test(`${one.config.kind}: success, a dead token, throttling and an outage`, () => answers(one)),
+  ),
   test("edits, retractions and reading update the chat's notification", changes),
   test("after a moderation, the notification still names the author", moderation),
 ]);
@@ -266,7 +432,10 @@ await test("a muted chat wakes no device", muting);
 await test("a token belongs to its last account, and a node to its last token", ownership);
 await test("private endpoints and invalid registrations are refused", refusals);
 await test("wrong credentials are reported, and remove nothing", async () => {
-  const [account, devices] = [await newAccount("credentials"), await Promise.all(services.map((one) => deviceOf(one)))];
+  const [account, devices] = [
+    await newAccount("credentials"),
+    await Promise.all(services.map((one) => deviceOf(one))),
+  ];
   await register(account, ...devices);
   await configure(configs.map((config, at) => ({ ...config, key: services[at].wrongKey })));
   await romeo.send(say(account, "early"));

@@ -18,7 +18,10 @@ export const requests = [];
 /** The errors in requests that the mocks have found. */
 export const violations = [];
 
-const PEM = { publicKeyEncoding: { type: "spki", format: "pem" }, privateKeyEncoding: { type: "pkcs8", format: "pem" } };
+const PEM = {
+  publicKeyEncoding: { type: "spki", format: "pem" },
+  privateKeyEncoding: { type: "pkcs8", format: "pem" },
+};
 const newToken = (fate) => `${fate}0${randomBytes(30).toString("hex")}`;
 const record = (request) => requests.push({ at: Date.now(), ...request });
 const statusFor = (token, fate = Number(token.slice(0, 3))) =>
@@ -44,10 +47,14 @@ async function serve(answer) {
 }
 
 export async function apns() {
-  const [right, wrong] = [0, 1].map(() => generateKeyPairSync("ec", { namedCurve: "P-256", ...PEM }));
+  const [right, wrong] = [0, 1].map(() =>
+    generateKeyPairSync("ec", { namedCurve: "P-256", ...PEM }),
+  );
   writeFileSync("apns.pem", right.publicKey);
   const unused = [410, 410, 411, 429, 503, ...Array(12).fill(200)].map(newToken);
-  const java = spawn("java", ["-XX:TieredStopAtLevel=1", "Apns.java", "apns.pem", ...unused], { stdio: ["pipe", "pipe", 2] });
+  const java = spawn("java", ["-XX:TieredStopAtLevel=1", "Apns.java", "apns.pem", ...unused], {
+    stdio: ["pipe", "pipe", 2],
+  });
   const lines = createInterface(java.stdout);
   const [port] = await once(lines, "line");
   lines.on("line", (line) => {
@@ -59,7 +66,12 @@ export async function apns() {
   return {
     config: { kind: "apns", url: `https://127.0.0.1:${port}`, ca_file: resolve("tls.pem"), ...app },
     wrongKey: wrong.privateKey,
-    device: (fate) => ({ device_id: unused.splice(unused.findIndex((one) => one.startsWith(fate)), 1)[0] }),
+    device: (fate) => ({
+      device_id: unused.splice(
+        unused.findIndex((one) => one.startsWith(fate)),
+        1,
+      )[0],
+    }),
   };
 }
 
@@ -79,14 +91,21 @@ function checkSchema(value, schema, path) {
 }
 
 export async function fcm() {
-  const [right, wrong] = [0, 1].map(() => generateKeyPairSync("rsa", { modulusLength: 2048, ...PEM }));
+  const [right, wrong] = [0, 1].map(() =>
+    generateKeyPairSync("rsa", { modulusLength: 2048, ...PEM }),
+  );
   const { send } = discovery.resources.projects.resources.messages.methods;
   const grant = (form) => {
     const [header, claims, signature] = form.get("assertion").split(".");
     const { aud, scope } = JSON.parse(Buffer.from(claims, "base64url"));
     assert.equal(form.get("grant_type"), "urn:ietf:params:oauth:grant-type:jwt-bearer");
     assert(aud === `${url}/token` && send.scopes.includes(scope));
-    return verify("sha256", Buffer.from(`${header}.${claims}`), right.publicKey, Buffer.from(signature, "base64url"))
+    return verify(
+      "sha256",
+      Buffer.from(`${header}.${claims}`),
+      right.publicKey,
+      Buffer.from(signature, "base64url"),
+    )
       ? [200, { access_token: "granted", expires_in: 3599 }]
       : [400, { error: "invalid_grant", error_description: "Invalid JWT Signature." }];
   };
@@ -96,15 +115,26 @@ export async function fcm() {
     assert.equal(request.headers.authorization, "Bearer granted");
     checkSchema(JSON.parse(body), send.request, "request");
     const { fid, token = fid, data, android, webpush } = JSON.parse(body).message;
-    assert(!Object.keys(data).some((key) => /^(from$|message_type$|google|gcm)/.test(key)), "a reserved key");
+    assert(
+      !Object.keys(data).some((key) => /^(from$|message_type$|google|gcm)/.test(key)),
+      "a reserved key",
+    );
     const status = statusFor(token);
     record({ token, fid, data, webpush, shown: android.notification, accepted: status === 200 });
     const errorCode = { 410: "UNREGISTERED", 429: "QUOTA_EXCEEDED", 503: "UNAVAILABLE" }[status];
     const details = [{ "@type": "type.googleapis.com/google.firebase.fcm.v1.FcmError", errorCode }];
-    return [status === 410 ? 404 : status, errorCode ? { error: { details } } : { name: "projects/chat/messages/1" }];
+    return [
+      status === 410 ? 404 : status,
+      errorCode ? { error: { details } } : { name: "projects/chat/messages/1" },
+    ];
   });
   const account = ({ privateKey }) =>
-    JSON.stringify({ project_id: "chat", client_email: "push@example.org", token_uri: `${url}/token`, private_key: privateKey });
+    JSON.stringify({
+      project_id: "chat",
+      client_email: "push@example.org",
+      token_uri: `${url}/token`,
+      private_key: privateKey,
+    });
   return {
     config: { kind: "fcm", url, key: account(right) },
     wrongKey: account(wrong),
@@ -125,7 +155,11 @@ export async function webhook() {
     record({ token, account, data: notification, shown: notification, accepted: status === 200 });
     return [status];
   });
-  return { config: { kind: "webhook", url, key }, wrongKey, device: (fate) => ({ device_id: newToken(fate) }) };
+  return {
+    config: { kind: "webhook", url, key },
+    wrongKey,
+    device: (fate) => ({ device_id: newToken(fate) }),
+  };
 }
 
 export async function webPush(vapidKey) {
@@ -145,7 +179,9 @@ export async function webPush(vapidKey) {
     config: { kind: "webpush", networks: ["127.0.0.1"] },
     wrongKey: generateKeyPairSync("ec", { namedCurve: "P-256", ...PEM }).privateKey,
     async device(fate) {
-      const { endpoint, keys, clientHash } = await model.subscribe({ applicationServerKey: await vapidKey() });
+      const { endpoint, keys, clientHash } = await model.subscribe({
+        applicationServerKey: await vapidKey(),
+      });
       fates.set(clientHash, fate);
       if (fate === 410) model.expireSubscription(clientHash);
       return { endpoint, ...keys };

@@ -12,21 +12,32 @@ const { until } = await import(`${process.cwd()}/../push/eider.js`);
 // The tests' own server has accounts already. This one takes its ports on another loopback address.
 const [program] = JSON.parse(env.EIDER_COMMAND);
 const [file, ADDRESS] = [`${env.HOME}/eider.toml`, "127.0.0.99"];
-const configure = (host) => writeFileSync(file, `
+const configure = (host) =>
+  writeFileSync(
+    file,
+    `
   data_directory = "${env.HOME}/data"
   hosts = [{ name = "localhost" ${host} }]
   federation.enabled = false
   listeners.http.enabled = false
   listeners.c2s = [{ address = "${ADDRESS}", port = ${env.EIDER_PORT} }]
-  listeners.web = [{ address = "${ADDRESS}", port = ${env.EIDER_WEB_PORT} }]`);
+  listeners.web = [{ address = "${ADDRESS}", port = ${env.EIDER_WEB_PORT} }]`,
+  );
 configure("");
 // Only a terminal gets the link.
 const clean = { env: { PATH: env.PATH } };
-const terminal = spawn("script", ["-qfc", `exec '${program}' --config '${file}' serve`, "/dev/null"], clean);
+const terminal = spawn(
+  "script",
+  ["-qfc", `exec '${program}' --config '${file}' serve`, "/dev/null"],
+  clean,
+);
 const exited = once(terminal, "exit");
 let output = "";
 terminal.stdout.on("data", (data) => (output += data));
-const browser = await launch({ acceptInsecureCerts: true, defaultViewport: { width: 1440, height: 900 } }, ADDRESS);
+const browser = await launch(
+  { acceptInsecureCerts: true, defaultViewport: { width: 1440, height: 900 } },
+  ADDRESS,
+);
 
 async function signUp(link, name) {
   const page = await (await browser.createBrowserContext()).newPage();
@@ -49,7 +60,10 @@ async function createLink(inviter) {
 
 let anna, bert;
 await step("the first account invites a second", async () => {
-  anna = await signUp(await until("the first link", () => output.match(/(https:\S+\/invite\/\S+)\s/)?.[1]), "Anna");
+  anna = await signUp(
+    await until("the first link", () => output.match(/(https:\S+\/invite\/\S+)\s/)?.[1]),
+    "Anna",
+  );
   await anna.control("Invite someone");
   await anna.inspect("quickstart-welcome");
   await anna.press("Invite someone");
@@ -78,20 +92,23 @@ await step("she starts a group with him", async () => {
   await bert.say("Here");
   await anna.reads("Bert", "Here");
 });
-await step("a link leads a third into the group, where she finds him by name, and leaves", async () => {
-  await anna.press("Chat options", "Group info", "Invite someone new by link");
-  const carla = await signUp(await createLink(anna), "Carla");
-  await anna.press("Close");
-  await carla.say("Me too");
-  await bert.reads("Carla", "Me too");
-  await carla.writeTo("Bert");
-  await carla.say("Psst");
-  await bert.sees(CHATS, "Carla", "Psst");
+await step(
+  "a link leads a third into the group, where she finds him by name, and leaves",
+  async () => {
+    await anna.press("Chat options", "Group info", "Invite someone new by link");
+    const carla = await signUp(await createLink(anna), "Carla");
+    await anna.press("Close");
+    await carla.say("Me too");
+    await bert.reads("Carla", "Me too");
+    await carla.writeTo("Bert");
+    await carla.say("Psst");
+    await bert.sees(CHATS, "Carla", "Psst");
 
-  await carla.open("家人");
-  await carla.press("Chat options", "Leave group", "Leave group");
-  await carla.lacks(CHATS, "Me too");
-});
+    await carla.open("家人");
+    await carla.press("Chat options", "Leave group", "Leave group");
+    await carla.lacks(CHATS, "Me too");
+  },
+);
 await step("her right to invite ends when the host gets an administrator", async () => {
   await anna.press("Menu", "Invite someone");
   configure(', admins = ["bert@localhost"]');

@@ -18,11 +18,22 @@ const CLASS_SIZE = 30;
 /** The classes of the other pupils, when they are in this grade. */
 function others(grade) {
   const classes = {};
-  for (let n = 0; n < PUPILS - 3; n++) (classes[`${grade}年级${Math.floor(n / CLASS_SIZE) + 1}班`] ??= []).push(`s${2000 + n},学生${n}`);
+  for (let n = 0; n < PUPILS - 3; n++)
+    (classes[`${grade}年级${Math.floor(n / CLASS_SIZE) + 1}班`] ??= []).push(
+      `s${2000 + n},学生${n}`,
+    );
   return classes;
 }
-const FIRST_YEAR = { 五1班: ["s1001,Zoë Müller", "s1002,王小明", "s1003,李娜"], 教师: ["t1,Tina Weber"], ...others("八") };
-const SECOND_YEAR = { 五1班: ["s3001,李娜"], 六1班: ["s1001,Zoë Müller", "s1002,王小明"], ...others("九") };
+const FIRST_YEAR = {
+  五1班: ["s1001,Zoë Müller", "s1002,王小明", "s1003,李娜"],
+  教师: ["t1,Tina Weber"],
+  ...others("八"),
+};
+const SECOND_YEAR = {
+  五1班: ["s3001,李娜"],
+  六1班: ["s1001,Zoë Müller", "s1002,王小明"],
+  ...others("九"),
+};
 const GROUPS = Object.keys(FIRST_YEAR).length;
 const INSULT = "You are all stupid";
 const admin = await administrator(env.EIDER_ROMEO);
@@ -40,7 +51,8 @@ function workbook(classes) {
   const cell = (text) => `<c t="inlineStr"><is><t>${text}</t></is></c>`;
   const data = rows.map((row) => `<row>${row.split(",").map(cell).join("")}</row>`).join("");
   const types = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
-  const link = (type, target) => `<Relationships><Relationship Id="r" Type="${types}/${type}" Target="${target}"/></Relationships>`;
+  const link = (type, target) =>
+    `<Relationships><Relationship Id="r" Type="${types}/${type}" Target="${target}"/></Relationships>`;
   const parts = {
     "_rels/.rels": link("officeDocument", "xl/workbook.xml"),
     "xl/_rels/workbook.xml.rels": link("worksheet", "sheet.xml"),
@@ -69,7 +81,9 @@ async function preview(path) {
 /** Scans a printed code, chooses a password, and logs in with an app. */
 async function enrol(name) {
   const path = `${env.HOME}/code.png`;
-  await (await admin.page.$(`::-p-xpath(//li[contains(., "${address(name)}")])`)).screenshot({ path });
+  await (
+    await admin.page.$(`::-p-xpath(//li[contains(., "${address(name)}")])`)
+  ).screenshot({ path });
   const link = execFileSync("zbarimg", ["--quiet", "--raw", "--nodbus", path]).toString().trim();
   await (await accept(link, { new_password: env.EIDER_PASSWORD }, false)).close();
   return person(name);
@@ -78,7 +92,9 @@ async function enrol(name) {
 /** Bob corrects one of his messages in the class's room. */
 function correct(id, text) {
   const replace = xml("replace", { xmlns: "urn:xmpp:message-correct:0", id });
-  return bob.client.send(xml("message", { to: room, type: "groupchat", id: text }, xml("body", {}, text), replace));
+  return bob.client.send(
+    xml("message", { to: room, type: "groupchat", id: text }, xml("body", {}, text), replace),
+  );
 }
 
 async function editGroup(name, values) {
@@ -96,19 +112,35 @@ await step("a spreadsheet is previewed and imported", async () => {
   await preview(workbook(FIRST_YEAR));
   await admin.sees("school-preview", "Zoë Müller");
   await admin.go("Import");
-  await shows(admin.page, "#summary", `New accounts: ${PUPILS + 1}. Changed: 0. Unchanged: 0. New groups: ${GROUPS}.`);
+  await shows(
+    admin.page,
+    "#summary",
+    `New accounts: ${PUPILS + 1}. Changed: 0. Unchanged: 0. New groups: ${GROUPS}.`,
+  );
 });
-await step("each class gets a sheet of QR codes, with which people choose their passwords", async () => {
-  await admin.open("Print QR codes");
-  await admin.fill({ "Language of the cards": "简体中文" });
-  await admin.sees("school-print", "Language of the cards");
-  await admin.go("Create codes");
-  await admin.sees("school-codes", "设置密码");
-  const sizes = await admin.page.$$eval(".sheet", (sheets) => sheets.map((sheet) => sheet.querySelectorAll(".qr").length));
-  assert.deepEqual([sizes.length, sizes[0], sizes.reduce((sum, size) => sum + size)], [GROUPS, 3, PUPILS + 1]);
-  if (env.EIDER_TESTS_SCREENSHOTS) await admin.page.pdf({ path: `${env.EIDER_TESTS_SCREENSHOTS}/school-codes.pdf`, format: "A4" });
-  [zoe, bob, teacher] = [await enrol("s1001"), await enrol("s1002"), await enrol("t1")];
-});
+await step(
+  "each class gets a sheet of QR codes, with which people choose their passwords",
+  async () => {
+    await admin.open("Print QR codes");
+    await admin.fill({ "Language of the cards": "简体中文" });
+    await admin.sees("school-print", "Language of the cards");
+    await admin.go("Create codes");
+    await admin.sees("school-codes", "设置密码");
+    const sizes = await admin.page.$$eval(".sheet", (sheets) =>
+      sheets.map((sheet) => sheet.querySelectorAll(".qr").length),
+    );
+    assert.deepEqual(
+      [sizes.length, sizes[0], sizes.reduce((sum, size) => sum + size)],
+      [GROUPS, 3, PUPILS + 1],
+    );
+    if (env.EIDER_TESTS_SCREENSHOTS)
+      await admin.page.pdf({
+        path: `${env.EIDER_TESTS_SCREENSHOTS}/school-codes.pdf`,
+        format: "A4",
+      });
+    [zoe, bob, teacher] = [await enrol("s1001"), await enrol("s1002"), await enrol("t1")];
+  },
+);
 await step("the same file changes nothing", async () => {
   await preview(workbook(FIRST_YEAR));
   await shows(admin.page, "h1", "Nothing to import");
@@ -118,67 +150,90 @@ await step("pupils see the teachers, and only teachers talk to the outside", asy
   await admin.open("Edit settings");
   await admin.fill({ "Users may talk to": "Only people of the same domain" });
   await admin.go("Save");
-  await editGroup("教师", { "Show its members to everybody": true, "Members may talk to": "Everyone, also on other servers" });
+  await editGroup("教师", {
+    "Show its members to everybody": true,
+    "Members may talk to": "Everyone, also on other servers",
+  });
   await admin.sees("school-edit-group", "keeps its members");
   await admin.go("Save");
   assert.deepEqual(await zoe.contacts(), ["Tina Weber (教师)", "李娜 (五1班)", "王小明 (五1班)"]);
   await zoe.say(address("t1"), "Good morning");
   await teacher.hears("Good morning");
-  const ping = (who) => who.client.iqCaller.get(xml("ping", { xmlns: "urn:xmpp:ping" }), "outside.test");
+  const ping = (who) =>
+    who.client.iqCaller.get(xml("ping", { xmlns: "urn:xmpp:ping" }), "outside.test");
   await ping(teacher);
   await assert.rejects(ping(zoe), { name: "StanzaError" });
 });
-await step("a moderator removes an edited message, of which no version is left, and mutes its writer", async () => {
-  [room] = await zoe.rooms();
-  await zoe.join(room, "Zoë");
-  await bob.join(room, "Phantom");
-  await bob.say(room, "Maths is for loosers", "groupchat");
-  await correct("Maths is for loosers", "Maths is for losers");
-  await zoe.hears("Maths is for losers");
-  await succeed("room", "set", room, "--admin", env.EIDER_JULIET);
+await step(
+  "a moderator removes an edited message, of which no version is left, and mutes its writer",
+  async () => {
+    [room] = await zoe.rooms();
+    await zoe.join(room, "Zoë");
+    await bob.join(room, "Phantom");
+    await bob.say(room, "Maths is for loosers", "groupchat");
+    await correct("Maths is for loosers", "Maths is for losers");
+    await zoe.hears("Maths is for losers");
+    await succeed("room", "set", room, "--admin", env.EIDER_JULIET);
 
-  const moderator = await login(env.EIDER_JULIET);
-  await moderator.press("New chat", "Join a group");
-  await moderator.fill("Address of the group", room);
-  await moderator.press("Join", "Chat options", "Group info", "Options for 王小明", "Stop from writing");
-  await moderator.sees(items("Members"), "王小明", "Muted");
-  await bob.say(room, "Unfair", "groupchat");
-  await bob.client.stanza("the refusal", ({ attrs }) => attrs.id === "Unfair" && attrs.type === "error");
-  await moderator.press("Options for 王小明", "Allow to write");
-  await moderator.lacks(items("Members"), "Muted");
-  await moderator.press("Close");
-  await moderator.onMessage("losers", "Delete", "Delete for everyone");
-  await zoe.client.stanza("the moderation", (one) => one.getChild("retract"));
-  await moderator.page.close();
+    const moderator = await login(env.EIDER_JULIET);
+    await moderator.press("New chat", "Join a group");
+    await moderator.fill("Address of the group", room);
+    await moderator.press(
+      "Join",
+      "Chat options",
+      "Group info",
+      "Options for 王小明",
+      "Stop from writing",
+    );
+    await moderator.sees(items("Members"), "王小明", "Muted");
+    await bob.say(room, "Unfair", "groupchat");
+    await bob.client.stanza(
+      "the refusal",
+      ({ attrs }) => attrs.id === "Unfair" && attrs.type === "error",
+    );
+    await moderator.press("Options for 王小明", "Allow to write");
+    await moderator.lacks(items("Members"), "Muted");
+    await moderator.press("Close");
+    await moderator.onMessage("losers", "Delete", "Delete for everyone");
+    await zoe.client.stanza("the moderation", (one) => one.getChild("retract"));
+    await moderator.page.close();
 
-  phone = await login(address("s1001"));
-  await phone.page.setViewport({ width: 390, height: 844 });
-  await phone.open("五1班");
-  await phone.reads("An admin removed this message");
-  assert.doesNotMatch((await phone.texts("body")).join(), /Maths/);
-});
-await step("a report of an edited message leads to its first text, the writer, the retraction and a ban", async () => {
-  await bob.say(room, "Homework is on page 12", "groupchat");
-  await bob.say(room, INSULT, "groupchat");
-  const id = (await zoe.hears(INSULT)).getChild("stanza-id");
-  await correct(INSULT, "You are all super");
-  await phone.onMessage("You are all super", "Report and block", "Report and block");
-  await phone.lacks("dialog[open]");
-  await admin.go("Overview");
-  await admin.sees("school-overview", address("s1002"));
-  await admin.go("View");
-  await admin.sees("school-report", "王小明");
-  await shows(admin.page, "main", INSULT);
-  await admin.open("Retract and ban");
-  await admin.sees("school-resolve", address("s1002"));
-  await admin.go("Apply");
-  await shows(admin.page, "tbody", "Retracted");
-  await zoe.client.stanza("the retraction", (one) => one.getChild("retract")?.attrs.id === id.attrs.id);
-  // The block hides the text already, so wait for the notice that replaces the newest message.
-  const isRemoved = (selector) => [...document.querySelectorAll(selector)].at(-1).textContent.includes("An admin removed");
-  await phone.page.waitForFunction(isRemoved, { polling: 100 }, MESSAGES);
-  assert.equal(await bob.join(room, "Ghost"), "forbidden");
-});
+    phone = await login(address("s1001"));
+    await phone.page.setViewport({ width: 390, height: 844 });
+    await phone.open("五1班");
+    await phone.reads("An admin removed this message");
+    assert.doesNotMatch((await phone.texts("body")).join(), /Maths/);
+  },
+);
+await step(
+  "a report of an edited message leads to its first text, the writer, the retraction and a ban",
+  async () => {
+    await bob.say(room, "Homework is on page 12", "groupchat");
+    await bob.say(room, INSULT, "groupchat");
+    const id = (await zoe.hears(INSULT)).getChild("stanza-id");
+    await correct(INSULT, "You are all super");
+    await phone.onMessage("You are all super", "Report and block", "Report and block");
+    await phone.lacks("dialog[open]");
+    await admin.go("Overview");
+    await admin.sees("school-overview", address("s1002"));
+    await admin.go("View");
+    await admin.sees("school-report", "王小明");
+    await shows(admin.page, "main", INSULT);
+    await admin.open("Retract and ban");
+    await admin.sees("school-resolve", address("s1002"));
+    await admin.go("Apply");
+    await shows(admin.page, "tbody", "Retracted");
+    await zoe.client.stanza(
+      "the retraction",
+      (one) => one.getChild("retract")?.attrs.id === id.attrs.id,
+    );
+    // The block hides the text already, so wait for the notice that replaces the newest message.
+    const isRemoved = (selector) =>
+      [...document.querySelectorAll(selector)].at(-1).textContent.includes("An admin removed");
+    await phone.page.waitForFunction(isRemoved, { polling: 100 }, MESSAGES);
+    assert.equal(await bob.join(room, "Ghost"), "forbidden");
+  },
+);
 await step("a teacher who is added to the class reads its history", async () => {
   await admin.go("Groups");
   await admin.go("五1班");
@@ -193,35 +248,47 @@ await step("a teacher who is added to the class reads its history", async () => 
   await admin.go(room);
   await admin.sees("school-room", "Ms Weber");
 });
-await step("next year, the class moves up with its room and the ban, and the leaver is disabled", async () => {
-  await preview(workbook(SECOND_YEAR));
-  await admin.sees("school-warning", "looks like the list of a new year");
-  await click(admin.page, ".columns [name=match_groups]");
-  await shows(admin.page, ".confirmations", "changed settings");
-  await admin.go("Update preview");
-  await admin.sees("school-new-year", "五1班 becomes 六1班");
-  await admin.go("Import");
-  await admin.sees("school-finished", `New groups: 1. Renamed groups: ${GROUPS - 1}. Disabled: 1.`);
-  assert.deepEqual(await zoe.contacts(), ["Tina Weber (六1班,教师)", "王小明 (六1班)"]);
-  assert.deepEqual(await zoe.rooms(), [room]);
-  assert.equal(await bob.join(room, "Spirit"), "forbidden");
-  await phone.press("Back");
-  await phone.sees(CHATS, "六1班");
-  await phone.lacks("li", "李娜");
-});
+await step(
+  "next year, the class moves up with its room and the ban, and the leaver is disabled",
+  async () => {
+    await preview(workbook(SECOND_YEAR));
+    await admin.sees("school-warning", "looks like the list of a new year");
+    await click(admin.page, ".columns [name=match_groups]");
+    await shows(admin.page, ".confirmations", "changed settings");
+    await admin.go("Update preview");
+    await admin.sees("school-new-year", "五1班 becomes 六1班");
+    await admin.go("Import");
+    await admin.sees(
+      "school-finished",
+      `New groups: 1. Renamed groups: ${GROUPS - 1}. Disabled: 1.`,
+    );
+    assert.deepEqual(await zoe.contacts(), ["Tina Weber (六1班,教师)", "王小明 (六1班)"]);
+    assert.deepEqual(await zoe.rooms(), [room]);
+    assert.equal(await bob.join(room, "Spirit"), "forbidden");
+    await phone.press("Back");
+    await phone.sees(CHATS, "六1班");
+    await phone.lacks("li", "李娜");
+  },
+);
 await step("the new class gets another room, and cannot enter the old one", async () => {
   await admin.open("Print QR codes");
   await admin.go("Create codes");
   await admin.sees("school-codes-english", "choose a password");
   const newcomer = await enrol("s3001");
-  assert.deepEqual((await newcomer.rooms()).map((one) => one === room), [false]);
+  assert.deepEqual(
+    (await newcomer.rooms()).map((one) => one === room),
+    [false],
+  );
   assert.equal(await newcomer.join(room, "李娜"), "registration-required");
 });
 await step("a part of a Chinese name finds the pupil", async () => {
   await admin.go("Accounts");
   await admin.page.type(".filters [type=search]", "小明");
   await Promise.all([admin.page.waitForNavigation(), admin.page.keyboard.press("Enter")]);
-  assert.deepEqual((await admin.rows()).map((row) => row.includes("王小明")), [true]);
+  assert.deepEqual(
+    (await admin.rows()).map((row) => row.includes("王小明")),
+    [true],
+  );
 });
 await step("the administrator chooses the encoding and the columns of a CSV file", async () => {
   await preview(save("guests.csv", Buffer.from("No;Guest\r\ng1;\xd5\xc5\xce\xb0", "latin1")));

@@ -8,8 +8,13 @@ import { CHATS, MESSAGES, items, login } from "./chat.js";
 const PICTURE =
   "iVBORw0KGgoAAAANSUhEUgAAAAIAAAACCAIAAAD91JpzAAAAEElEQVR4nGP4z8AARAwQCgAf7gP9i18U1AAAAABJRU5ErkJggg==";
 // A JPEG segment that turns the picture by 90 degrees, and has the GPS area "Mantua".
-const EXIF = "ffe1004e457869660000" + "4d4d002a00000008" + "0002011200030000000100060000882500040000000100000026" + "00000000"
-  + "0001001c00070000000e0000003800000000" + Buffer.from("ASCII\0\0\0Mantua").toString("hex");
+const EXIF =
+  "ffe1004e457869660000" +
+  "4d4d002a00000008" +
+  "0002011200030000000100060000882500040000000100000026" +
+  "00000000" +
+  "0001001c00070000000e0000003800000000" +
+  Buffer.from("ASCII\0\0\0Mantua").toString("hex");
 // Reads what the chat client keeps of its session, and shows how much that is.
 const THIEF = `(async () => {
   const kept = [...Object.keys(localStorage), ...(await indexedDB.databases()).map((one) => one.name)];
@@ -28,15 +33,20 @@ function save(name, content) {
 /** Has a window see files without these headers. */
 async function strip(devtools, without) {
   await devtools.send("Fetch.enable", { patterns: [{ requestStage: "Response" }] });
-  devtools.on("Fetch.requestPaused", async ({ requestId, responseStatusCode: responseCode, responseHeaders }) => {
-    const kept = responseHeaders?.filter(({ name }) => !without.includes(name.toLowerCase()));
-    const got = kept && (await devtools.send("Fetch.getResponseBody", { requestId }).catch(() => undefined));
-    if (!got) return devtools.send("Fetch.continueRequest", { requestId }).catch(() => {});
-    const body = got.base64Encoded ? got.body : Buffer.from(got.body).toString("base64");
-    // The window may be gone before its icon has come.
-    const fulfilled = { requestId, responseCode, responseHeaders: kept, body };
-    await devtools.send("Fetch.fulfillRequest", fulfilled).catch(() => {});
-  });
+  devtools.on(
+    "Fetch.requestPaused",
+    async ({ requestId, responseStatusCode: responseCode, responseHeaders }) => {
+      const kept = responseHeaders?.filter(({ name }) => !without.includes(name.toLowerCase()));
+      const got =
+        kept &&
+        (await devtools.send("Fetch.getResponseBody", { requestId }).catch(() => undefined));
+      if (!got) return devtools.send("Fetch.continueRequest", { requestId }).catch(() => {});
+      const body = got.base64Encoded ? got.body : Buffer.from(got.body).toString("base64");
+      // The window may be gone before its icon has come.
+      const fulfilled = { requestId, responseCode, responseHeaders: kept, body };
+      await devtools.send("Fetch.fulfillRequest", fulfilled).catch(() => {});
+    },
+  );
 }
 
 /** Opens a file in a window beside the chat client's own; how much it has read there within a time. */
@@ -45,9 +55,16 @@ async function stolen(beside, address, without, patience) {
   try {
     const devtools = await page.createCDPSession();
     if (without.length) await strip(devtools, without);
-    const failure = await page.goto(address).then(() => "", (error) => error.message);
+    const failure = await page.goto(address).then(
+      () => "",
+      (error) => error.message,
+    );
     if (failure) return failure.includes("ERR_ABORTED") ? "a download" : failure;
-    for (const end = Date.now() + patience; Date.now() < end; await new Promise((next) => setTimeout(next, 100))) {
+    for (
+      const end = Date.now() + patience;
+      Date.now() < end;
+      await new Promise((next) => setTimeout(next, 100))
+    ) {
       // Without a script: where pages may run none, ours would not either.
       const { root } = await devtools.send("DOM.getDocument", { depth: 1 });
       const attributes = root.children?.at(-1)?.attributes ?? [];
@@ -61,11 +78,12 @@ async function stolen(beside, address, without, patience) {
 }
 
 /** The dimensions and the content of a picture's file. */
-const download = (image) => image.evaluate(async ({ src }) => {
-  const file = await (await fetch(src)).blob();
-  const { width, height } = await createImageBitmap(file);
-  return { size: [width, height], content: await file.text() };
-});
+const download = (image) =>
+  image.evaluate(async ({ src }) => {
+    const file = await (await fetch(src)).blob();
+    const { width, height } = await createImageBitmap(file);
+    return { size: [width, height], content: await file.text() };
+  });
 
 let romeo;
 let juliet;
@@ -95,17 +113,35 @@ await step("photos are attached by button, paste and drop, and are seen", async 
   await romeo.chooseFile("Attach a photo or file", picture);
   await romeo.sees(items("Attachments"));
   for (const type of ["paste", "drop"]) {
-    await (await romeo.control("Message")).evaluate((field, type, base64) => {
-      const data = new DataTransfer();
-      data.items.add(new File([Uint8Array.from(atob(base64), (byte) => byte.charCodeAt())], `${type}.png`, { type: "image/png" }));
-      const Kind = type === "paste" ? ClipboardEvent : DragEvent;
-      field.dispatchEvent(new Kind(type, { clipboardData: data, dataTransfer: data, bubbles: true, cancelable: true }));
-    }, type, PICTURE);
+    await (
+      await romeo.control("Message")
+    ).evaluate(
+      (field, type, base64) => {
+        const data = new DataTransfer();
+        data.items.add(
+          new File([Uint8Array.from(atob(base64), (byte) => byte.charCodeAt())], `${type}.png`, {
+            type: "image/png",
+          }),
+        );
+        const Kind = type === "paste" ? ClipboardEvent : DragEvent;
+        field.dispatchEvent(
+          new Kind(type, {
+            clipboardData: data,
+            dataTransfer: data,
+            bubbles: true,
+            cancelable: true,
+          }),
+        );
+      },
+      type,
+      PICTURE,
+    );
     await romeo.sees(`img[alt="${type}.png"]`);
   }
   await romeo.say("From the garden");
   await juliet.reads("From the garden");
-  const isLoaded = () => [...document.querySelectorAll(".album img")].filter((one) => one.naturalWidth).length === 3;
+  const isLoaded = () =>
+    [...document.querySelectorAll(".album img")].filter((one) => one.naturalWidth).length === 3;
   await juliet.page.waitForFunction(isLoaded);
 });
 await step("she browses the album, and zooms", async () => {
@@ -125,31 +161,37 @@ await step("she browses the album, and zooms", async () => {
   await juliet.inspect("sharing-viewer");
   await juliet.press("Close");
 });
-await step("he listens to his voice message before sending it, and she plays it faster", async () => {
-  // On a busy machine, the first sound comes later than the page's timer says.
-  await romeo.page.evaluate(() => {
-    const { start } = MediaRecorder.prototype;
-    MediaRecorder.prototype.start = function (...options) {
-      this.addEventListener("start", () => (window.hasSound = true));
-      start.apply(this, options);
-    };
-  });
-  await romeo.press("Record a voice message");
-  await romeo.page.waitForFunction(() => window.hasSound);
-  await romeo.sees("[role=timer]", "Recording");
-  await romeo.lacks("[role=timer]", "0:00");
-  await romeo.press("Stop and listen");
-  await romeo.page.waitForFunction(() => document.querySelector(".composer audio")?.duration > 0);
-  await romeo.inspect("sharing-recorded");
-  await romeo.press("Send");
-  await juliet.press("Speed 1×");
-  await juliet.page.waitForFunction(() => document.querySelector("audio").duration > 0);
-  const { src, playbackRate } = await juliet.page.$eval("audio", ({ src, playbackRate }) => ({ src, playbackRate }));
-  assert.equal(playbackRate, 1.5);
-  // Debian's Chromium cannot write AAC, and older iPhones cannot play its Opus.
-  assert.match(src, /\.wav$/);
-  await juliet.inspect("sharing-media");
-});
+await step(
+  "he listens to his voice message before sending it, and she plays it faster",
+  async () => {
+    // On a busy machine, the first sound comes later than the page's timer says.
+    await romeo.page.evaluate(() => {
+      const { start } = MediaRecorder.prototype;
+      MediaRecorder.prototype.start = function (...options) {
+        this.addEventListener("start", () => (window.hasSound = true));
+        start.apply(this, options);
+      };
+    });
+    await romeo.press("Record a voice message");
+    await romeo.page.waitForFunction(() => window.hasSound);
+    await romeo.sees("[role=timer]", "Recording");
+    await romeo.lacks("[role=timer]", "0:00");
+    await romeo.press("Stop and listen");
+    await romeo.page.waitForFunction(() => document.querySelector(".composer audio")?.duration > 0);
+    await romeo.inspect("sharing-recorded");
+    await romeo.press("Send");
+    await juliet.press("Speed 1×");
+    await juliet.page.waitForFunction(() => document.querySelector("audio").duration > 0);
+    const { src, playbackRate } = await juliet.page.$eval("audio", ({ src, playbackRate }) => ({
+      src,
+      playbackRate,
+    }));
+    assert.equal(playbackRate, 1.5);
+    // Debian's Chromium cannot write AAC, and older iPhones cannot play its Opus.
+    assert.match(src, /\.wav$/);
+    await juliet.inspect("sharing-media");
+  },
+);
 for (const [name, content] of Object.entries(THIEVES)) {
   await step(`${name} reads nothing of the session`, async () => {
     await romeo.chooseFile("Attach a photo or file", save(name, content));
@@ -164,57 +206,76 @@ for (const [name, content] of Object.entries(THIEVES)) {
       await stolen(juliet.page, address, [disposition, "content-security-policy"], TIMEOUT_MS),
     ];
     // Members name their own port in addresses, where there is nothing to read.
-    const could = new URL(address).origin === new URL(ORIGIN).origin
-      ? /^a download,nothing,[1-9]\d* names$/
-      : /^a download,nothing,0 names$/;
+    const could =
+      new URL(address).origin === new URL(ORIGIN).origin
+        ? /^a download,nothing,[1-9]\d* names$/
+        : /^a download,nothing,0 names$/;
     if (!could.test(got.join())) throw new Error(got.join());
   });
 }
-await step("a chosen photo waits while he creates a group, and arrives upright, smaller and without its location", async () => {
-  const draw = () => Object.assign(document.createElement("canvas"), { width: 2400, height: 1800 }).toDataURL("image/jpeg");
-  const plain = Buffer.from((await romeo.page.evaluate(draw)).split(",")[1], "base64");
-  const photo = Buffer.concat([plain.subarray(0, 2), Buffer.from(EXIF, "hex"), plain.subarray(2)]);
-  await romeo.chooseFile("Attach a photo or file", save("exile.jpg", photo));
-  await romeo.press("New chat", "New group");
-  await romeo.fill("Name of the group", "Feast");
-  await romeo.press("Create group");
-  await romeo.sees("h2 button", "Feast");
-  await romeo.sees("[role=log] button", "Add members");
-  await romeo.lacks(items("Attachments"));
-  await (await romeo.sees(`${CHATS} > button`, "Draft:", "exile.jpg")).evaluate((row) => row.click());
-  await romeo.say("In exile");
+await step(
+  "a chosen photo waits while he creates a group, and arrives upright, smaller and without its location",
+  async () => {
+    const draw = () =>
+      Object.assign(document.createElement("canvas"), { width: 2400, height: 1800 }).toDataURL(
+        "image/jpeg",
+      );
+    const plain = Buffer.from((await romeo.page.evaluate(draw)).split(",")[1], "base64");
+    const photo = Buffer.concat([
+      plain.subarray(0, 2),
+      Buffer.from(EXIF, "hex"),
+      plain.subarray(2),
+    ]);
+    await romeo.chooseFile("Attach a photo or file", save("exile.jpg", photo));
+    await romeo.press("New chat", "New group");
+    await romeo.fill("Name of the group", "Feast");
+    await romeo.press("Create group");
+    await romeo.sees("h2 button", "Feast");
+    await romeo.sees("[role=log] button", "Add members");
+    await romeo.lacks(items("Attachments"));
+    await (
+      await romeo.sees(`${CHATS} > button`, "Draft:", "exile.jpg")
+    ).evaluate((row) => row.click());
+    await romeo.say("In exile");
 
-  const image = await juliet.sees("img[src$='exile.jpg']");
-  const { size, content } = await download(image);
-  assert.deepEqual(size, [1500, 2000]);
-  assert(!content.includes("Mantua"));
-  await juliet.sees(`${MESSAGES}:has(img)`, "In exile");
-  const frame = await image.boundingBox();
-  assert(Math.abs(frame.width / frame.height - 3 / 4) < 0.01, JSON.stringify(frame));
+    const image = await juliet.sees("img[src$='exile.jpg']");
+    const { size, content } = await download(image);
+    assert.deepEqual(size, [1500, 2000]);
+    assert(!content.includes("Mantua"));
+    await juliet.sees(`${MESSAGES}:has(img)`, "In exile");
+    const frame = await image.boundingBox();
+    assert(Math.abs(frame.width / frame.height - 3 / 4) < 0.01, JSON.stringify(frame));
 
-  await romeo.chooseFile("Attach a photo or file", save("original.jpg", photo));
-  await romeo.press("Send the original files");
-  await romeo.inspect("sharing-tray");
-  await romeo.press("Send");
-  assert.deepEqual((await download(await juliet.sees("img[src$='original.jpg']"))).size, [1800, 2400]);
-});
-await step("her reply from the viewer shows the photo and its caption, and both lose them when he deletes them", async () => {
-  await (await juliet.sees("img[src$='exile.jpg']")).click();
-  await juliet.sees(".viewer-caption", "In exile");
-  await juliet.press("Message options", "Reply");
-  await juliet.sees(".composer", "Reply", "In exile");
-  await juliet.say("Come back");
-  await romeo.sees(`${MESSAGES}:has(.quote img)`, "In exile", "Come back");
-  await romeo.onMessage("In exile", "Forward", "Feast", "Send");
-  await romeo.open("Feast");
-  await romeo.sees(`${MESSAGES}:has(img[src$='exile.jpg'])`, "Forwarded", "In exile");
+    await romeo.chooseFile("Attach a photo or file", save("original.jpg", photo));
+    await romeo.press("Send the original files");
+    await romeo.inspect("sharing-tray");
+    await romeo.press("Send");
+    assert.deepEqual(
+      (await download(await juliet.sees("img[src$='original.jpg']"))).size,
+      [1800, 2400],
+    );
+  },
+);
+await step(
+  "her reply from the viewer shows the photo and its caption, and both lose them when he deletes them",
+  async () => {
+    await (await juliet.sees("img[src$='exile.jpg']")).click();
+    await juliet.sees(".viewer-caption", "In exile");
+    await juliet.press("Message options", "Reply");
+    await juliet.sees(".composer", "Reply", "In exile");
+    await juliet.say("Come back");
+    await romeo.sees(`${MESSAGES}:has(.quote img)`, "In exile", "Come back");
+    await romeo.onMessage("In exile", "Forward", "Feast", "Send");
+    await romeo.open("Feast");
+    await romeo.sees(`${MESSAGES}:has(img[src$='exile.jpg'])`, "Forwarded", "In exile");
 
-  await openJuliet();
-  await romeo.onMessage("In exile", "Delete", "Delete for everyone");
-  await juliet.reads("Come back", "This message was deleted");
-  await juliet.lacks(MESSAGES, "In exile");
-  await juliet.lacks("img[src$='exile.jpg']");
-});
+    await openJuliet();
+    await romeo.onMessage("In exile", "Delete", "Delete for everyone");
+    await juliet.reads("Come back", "This message was deleted");
+    await juliet.lacks(MESSAGES, "In exile");
+    await juliet.lacks("img[src$='exile.jpg']");
+  },
+);
 await step("a reply, an edit and a recording wait while he is in another chat", async () => {
   const returns = () => romeo.open("Feast").then(openJuliet);
   await romeo.onMessage("Come back", "Reply");
@@ -236,49 +297,55 @@ await step("a reply, an edit and a recording wait while he is in another chat", 
   await romeo.sees(items("Attachments"), "Voice message");
   await romeo.press("Remove");
 });
-await step("she can join his group only while it is public, and is told when she is muted", async () => {
-  await romeo.open("Feast");
-  const [address] = new URLSearchParams(await romeo.page.evaluate(() => location.hash)).values();
-  await juliet.press("New chat", "Join a group");
-  await juliet.fill("Address of the group", address);
-  await juliet.fill("Your name in this group", "Juliet");
-  await juliet.press("Join");
-  await juliet.sees("[role=alert]");
-  await romeo.press("Chat options", "Group info", "Make group public", "Make group public");
-  await romeo.sees("h3", "Anybody with the address can join");
-  await juliet.press("Join");
+await step(
+  "she can join his group only while it is public, and is told when she is muted",
+  async () => {
+    await romeo.open("Feast");
+    const [address] = new URLSearchParams(await romeo.page.evaluate(() => location.hash)).values();
+    await juliet.press("New chat", "Join a group");
+    await juliet.fill("Address of the group", address);
+    await juliet.fill("Your name in this group", "Juliet");
+    await juliet.press("Join");
+    await juliet.sees("[role=alert]");
+    await romeo.press("Chat options", "Group info", "Make group public", "Make group public");
+    await romeo.sees("h3", "Anybody with the address can join");
+    await juliet.press("Join");
 
-  await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
-  await romeo.press("Stop from writing");
-  await juliet.sees("[role=status]", "only when an admin allows it");
-  await romeo.press("Make group private", "Make group private");
-  await juliet.sees("[role=status]", "no longer in this group");
-  await romeo.sees("h3", "Only invited people can join");
-  await romeo.press("Close");
-});
-await step("as a member she is offered only what she may do, takes over when he leaves, and deletes the group", async () => {
-  await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
-  await romeo.press("Options for Juliet", "Allow to write", "Close");
-  await juliet.control("Message");
-  await romeo.sees("[role=log] .event", "Juliet joined");
-  await romeo.say("Welcome");
-  await juliet.reads("Welcome");
-  await romeo.reads("Welcome", "Read");
+    await (await romeo.sees(`${items("Members")} button`)).evaluate((menu) => menu.click());
+    await romeo.press("Stop from writing");
+    await juliet.sees("[role=status]", "only when an admin allows it");
+    await romeo.press("Make group private", "Make group private");
+    await juliet.sees("[role=status]", "no longer in this group");
+    await romeo.sees("h3", "Only invited people can join");
+    await romeo.press("Close");
+  },
+);
+await step(
+  "as a member she is offered only what she may do, takes over when he leaves, and deletes the group",
+  async () => {
+    await romeo.press("Chat options", "Group info", "Add members", env.EIDER_JULIET, "Add");
+    await romeo.press("Options for Juliet", "Allow to write", "Close");
+    await juliet.control("Message");
+    await romeo.sees("[role=log] .event", "Juliet joined");
+    await romeo.say("Welcome");
+    await juliet.reads("Welcome");
+    await romeo.reads("Welcome", "Read");
 
-  await juliet.press("Chat options", "Group info");
-  await juliet.sees(items("Members"), "Romeo", "Owner");
-  assert.doesNotMatch((await juliet.texts("dialog")).join(), /Add members|Delete group/);
-  await romeo.press("Chat options", "Leave group");
-  await romeo.sees("form", "Only members can see its earlier messages", "Who takes over?");
-  await romeo.inspect("sharing-successor");
-  await romeo.press("Leave group");
-  await juliet.lacks(items("Members"), "Romeo");
-  await juliet.press("Close");
-  await juliet.sees("[role=log] .event", "Romeo left");
-  await juliet.inspect("sharing-group");
-  await juliet.press("Chat options", "Group info", "Delete group", "Delete group");
-  await juliet.lacks("[role=log]");
-});
+    await juliet.press("Chat options", "Group info");
+    await juliet.sees(items("Members"), "Romeo", "Owner");
+    assert.doesNotMatch((await juliet.texts("dialog")).join(), /Add members|Delete group/);
+    await romeo.press("Chat options", "Leave group");
+    await romeo.sees("form", "Only members can see its earlier messages", "Who takes over?");
+    await romeo.inspect("sharing-successor");
+    await romeo.press("Leave group");
+    await juliet.lacks(items("Members"), "Romeo");
+    await juliet.press("Close");
+    await juliet.sees("[role=log] .event", "Romeo left");
+    await juliet.inspect("sharing-group");
+    await juliet.press("Chat options", "Group info", "Delete group", "Delete group");
+    await juliet.lacks("[role=log]");
+  },
+);
 await step("she accepts an invitation by writing in the group", async () => {
   await romeo.press("New chat", "New group", env.EIDER_JULIET);
   await romeo.fill("Name of the group", "Plot");
@@ -291,17 +358,20 @@ await step("she accepts an invitation by writing in the group", async () => {
   await juliet.lacks(items("Invitations and requests"));
   await romeo.reads("I will wait");
 });
-await step("his open group shows her new name, and its messages leave her open page when he deletes it", async () => {
-  await juliet.press("Your profile", "Change name");
-  await juliet.fill("Name", "Jules");
-  await juliet.press("Save");
-  await juliet.chooseFile("Change photo", picture);
-  await juliet.press("Close");
-  await romeo.reads("Jules", "I will wait");
-  await romeo.press("Chat options", "Group info", "Delete group", "Delete group");
-  await juliet.sees("[role=status]", "no longer in this group");
-  await juliet.lacks(MESSAGES);
-});
+await step(
+  "his open group shows her new name, and its messages leave her open page when he deletes it",
+  async () => {
+    await juliet.press("Your profile", "Change name");
+    await juliet.fill("Name", "Jules");
+    await juliet.press("Save");
+    await juliet.chooseFile("Change photo", picture);
+    await juliet.press("Close");
+    await romeo.reads("Jules", "I will wait");
+    await romeo.press("Chat options", "Group info", "Delete group", "Delete group");
+    await juliet.sees("[role=status]", "no longer in this group");
+    await juliet.lacks(MESSAGES);
+  },
+);
 await step("a username that the search does not know is offered as an address", async () => {
   await romeo.press("New chat");
   await romeo.fill("Name or username", "Rosaline");

@@ -16,7 +16,8 @@ async function createPassword(name) {
   await page.type("[name=name]", name);
   await follow(page, "[value=add_password] ~ button");
   const { protocol, address, password } = JSON.parse(await scan(page));
-  if (protocol !== "xmpp" || address !== ANNA) throw new Error(`the code is for ${protocol}:${address}`);
+  if (protocol !== "xmpp" || address !== ANNA)
+    throw new Error(`the code is for ${protocol}:${address}`);
   await see(page, password, "sso-password");
   return password;
 }
@@ -29,7 +30,8 @@ await step("Anna signs in without JavaScript, and no cookie of the page stays", 
   await follow(page, "button");
   await see(page, ANNA, "sso-account");
   const cookies = await page.browserContext().cookies();
-  if (cookies.some((cookie) => cookie.name.includes("eider"))) throw new Error("the cookie is still there");
+  if (cookies.some((cookie) => cookie.name.includes("eider")))
+    throw new Error("the cookie is still there");
 });
 await step("slixmpp logs in with a device password, by SCRAM and by PLAIN", async () => {
   const password = await createPassword("Laptop");
@@ -48,7 +50,8 @@ await step("Anna signs in to the web client at the provider, and chats", async (
   await follow(anna.page, "button");
   await anna.hasList();
   const cookies = await anna.page.browserContext().cookies();
-  if (cookies.some((cookie) => cookie.name.includes("eider"))) throw new Error("the login is still in a cookie");
+  if (cookies.some((cookie) => cookie.name.includes("eider")))
+    throw new Error("the login is still in a cookie");
   await anna.page.reload();
   await anna.writeTo(env.EIDER_ROMEO);
   await anna.say("Here I am");

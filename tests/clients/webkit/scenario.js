@@ -16,7 +16,12 @@ const IS_LONG = env.EIDER_TESTS_LONG === "1";
 function photos() {
   const directory = env.EIDER_TESTS_PHOTOS;
   if (directory) return readdirSync(directory).map((name) => `${directory}/${name}`);
-  return [[1500, 2000], [400, 300], [300, 400], [400, 400]].map((size, index) => {
+  return [
+    [1500, 2000],
+    [400, 300],
+    [300, 400],
+    [400, 400],
+  ].map((size, index) => {
     writeFileSync(`${env.HOME}/photo-${index}.png`, picture(...size));
     return `${env.HOME}/photo-${index}.png`;
   });
@@ -32,17 +37,29 @@ async function startAnna() {
   const client = make(ANNA, "phone", undefined, { credentials, timeout: 30_000 });
   await client.start();
   await client.send(xml("presence"));
-  await client.send(xml("presence", { to: `${ROOM}/Anna Berg` }, xml("x", "http://jabber.org/protocol/muc")));
+  await client.send(
+    xml("presence", { to: `${ROOM}/Anna Berg` }, xml("x", "http://jabber.org/protocol/muc")),
+  );
   await client.stanza("the subject", (one) => one.getChild("subject"));
   return client;
 }
 
 const [erika, anna] = await Promise.all([startUser(), startAnna()]);
 const [UPRIGHT, ...ALBUM] = photos();
-const say = (to, text) => anna.send(xml("message", { to, type: to === ROOM ? "groupchat" : "chat", id: text }, xml("body", {}, text)));
+const say = (to, text) =>
+  anna.send(
+    xml(
+      "message",
+      { to, type: to === ROOM ? "groupchat" : "chat", id: text },
+      xml("body", {}, text),
+    ),
+  );
 const hears = (text) => anna.stanza(text, body(text));
 const getsFile = async (type) => {
-  const stanza = await anna.stanza("a file", (one) => one.attrs.type === type && one.getChild("x", "jabber:x:oob"));
+  const stanza = await anna.stanza(
+    "a file",
+    (one) => one.attrs.type === type && one.getChild("x", "jabber:x:oob"),
+  );
   return fetch(stanza.getChildText("body"));
 };
 
@@ -86,7 +103,8 @@ await step("an upright photo keeps its shape, and a reply shows its thumbnail", 
   await send("The first attempt");
   assert((await getsFile("groupchat")).ok);
   await erika.until("the photo has its own shape", () => {
-    const { naturalWidth, naturalHeight, offsetWidth, offsetHeight } = document.querySelector("[role=log] img[src^=https]") ?? {};
+    const { naturalWidth, naturalHeight, offsetWidth, offsetHeight } =
+      document.querySelector("[role=log] img[src^=https]") ?? {};
     return Math.abs(offsetWidth / offsetHeight - naturalWidth / naturalHeight) < 0.02;
   });
   await erika.press("Message options", "Reply");
@@ -94,26 +112,50 @@ await step("an upright photo keeps its shape, and a reply shows its thumbnail", 
   await erika.sees(`${MESSAGES} .quote img`);
   await erika.inspect("reply");
 });
-await step("several photos form an album, and the viewer steps through them and zooms", async () => {
-  await erika.chooseFiles(ALBUM);
-  await erika.until("all are attached", (count) => document.querySelectorAll(".composer li img").length === count, ALBUM.length);
-  await erika.press("Send");
-  await erika.until("the album is complete", (count) =>
-    [...document.querySelectorAll(".album img[src^=https]")].filter((image) => image.naturalWidth).length === count, ALBUM.length);
-  await erika.inspect("album");
+await step(
+  "several photos form an album, and the viewer steps through them and zooms",
+  async () => {
+    await erika.chooseFiles(ALBUM);
+    await erika.until(
+      "all are attached",
+      (count) => document.querySelectorAll(".composer li img").length === count,
+      ALBUM.length,
+    );
+    await erika.press("Send");
+    await erika.until(
+      "the album is complete",
+      (count) =>
+        [...document.querySelectorAll(".album img[src^=https]")].filter(
+          (image) => image.naturalWidth,
+        ).length === count,
+      ALBUM.length,
+    );
+    await erika.inspect("album");
 
-  await erika.press("Photo");
-  await erika.sees("dialog img");
-  const last = await erika.evaluate(() => document.querySelector("dialog img").src);
-  await erika.press("Previous photo");
-  await erika.until("another photo is shown", (source) => (document.querySelector("dialog img")?.src ?? source) !== source, last);
-  await erika.inspect("viewer");
-  await erika.press("Next photo");
-  await erika.until("the last photo is shown", (source) => document.querySelector("dialog img")?.src === source, last);
-  await erika.press("Zoom in");
-  await erika.until("the photo is wider than the screen", () => document.querySelector("dialog img").offsetWidth > innerWidth);
-  await erika.inspect("zoom");
-});
+    await erika.press("Photo");
+    await erika.sees("dialog img");
+    const last = await erika.evaluate(() => document.querySelector("dialog img").src);
+    await erika.press("Previous photo");
+    await erika.until(
+      "another photo is shown",
+      (source) => (document.querySelector("dialog img")?.src ?? source) !== source,
+      last,
+    );
+    await erika.inspect("viewer");
+    await erika.press("Next photo");
+    await erika.until(
+      "the last photo is shown",
+      (source) => document.querySelector("dialog img")?.src === source,
+      last,
+    );
+    await erika.press("Zoom in");
+    await erika.until(
+      "the photo is wider than the screen",
+      () => document.querySelector("dialog img").offsetWidth > innerWidth,
+    );
+    await erika.inspect("zoom");
+  },
+);
 await step("she forwards a photo to her sister", async () => {
   await erika.press("Forward", "Anna Berg");
   await erika.inspect("forward");
@@ -143,13 +185,21 @@ await step("she finds an emoji, and deletes the message for everyone", async () 
 if (IS_LONG) {
   await step("she listens to her voice message before she sends it", async () => {
     await erika.press("Record a voice message");
-    await erika.until("it has recorded for a while", () => /0:0[2-9]|0:[1-5]/.test(document.querySelector("[role=timer]")?.textContent));
+    await erika.until("it has recorded for a while", () =>
+      /0:0[2-9]|0:[1-5]/.test(document.querySelector("[role=timer]")?.textContent),
+    );
     await erika.press("Stop and listen");
-    await erika.until("the recording has a length", () => document.querySelector(".composer audio")?.duration > 0);
+    await erika.until(
+      "the recording has a length",
+      () => document.querySelector(".composer audio")?.duration > 0,
+    );
     await erika.sees(".composer button", "Play");
     await erika.inspect("voice-preview");
     await erika.press("Send");
-    await erika.until("the message has a length", () => document.querySelector("[role=log] audio")?.duration > 0);
+    await erika.until(
+      "the message has a length",
+      () => document.querySelector("[role=log] audio")?.duration > 0,
+    );
     await erika.inspect("voice");
   });
 }

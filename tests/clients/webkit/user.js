@@ -16,16 +16,31 @@ const DESKTOP = { width: 1440, height: 900 };
 function locate({ selector, texts = [], name, mustBeUnderPointer }) {
   const root = [...document.querySelectorAll("dialog[open]")].at(-1) ?? document;
   const parts = (element) => [element, ...element.querySelectorAll("*")];
-  const content = (element) => [element.textContent, ...parts(element).map((part) => part.getAttribute("aria-label"))].join("\n");
-  const names = (control) => [control, ...(control.labels ?? [])].flatMap(parts)
-    .flatMap((part) => [part.getAttribute("aria-label"), part.alt, ...[...part.childNodes].map((node) => node.nodeValue?.trim())]);
-  const element = [...root.querySelectorAll(selector)].findLast((one) =>
-    one.checkVisibility() && !one.disabled && texts.every((text) => content(one).includes(text)) && (!name || names(one).includes(name)));
+  const content = (element) =>
+    [element.textContent, ...parts(element).map((part) => part.getAttribute("aria-label"))].join(
+      "\n",
+    );
+  const names = (control) =>
+    [control, ...(control.labels ?? [])]
+      .flatMap(parts)
+      .flatMap((part) => [
+        part.getAttribute("aria-label"),
+        part.alt,
+        ...[...part.childNodes].map((node) => node.nodeValue?.trim()),
+      ]);
+  const element = [...root.querySelectorAll(selector)].findLast(
+    (one) =>
+      one.checkVisibility() &&
+      !one.disabled &&
+      texts.every((text) => content(one).includes(text)) &&
+      (!name || names(one).includes(name)),
+  );
   if (!element) return { problem: "is missing" };
 
   const { left, top, width, height } = element.getBoundingClientRect();
   const [x, y] = [Math.round(left + width / 2), Math.round(top + height / 2)];
-  if (!element.contains(document.elementFromPoint(x, y))) return { problem: `is hidden at ${x}, ${y}` };
+  if (!element.contains(document.elementFromPoint(x, y)))
+    return { problem: `is hidden at ${x}, ${y}` };
   if (!mustBeUnderPointer) return { x, y };
   if (!element.checkVisibility({ opacityProperty: true })) return { problem: "is transparent" };
   return element.matches(":hover") ? { x, y } : { problem: "is not under the pointer" };
@@ -34,8 +49,10 @@ function locate({ selector, texts = [], name, mustBeUnderPointer }) {
 /** Starts a browser with a window of a phone's size. */
 export async function startUser() {
   const command = await startWebKit();
-  const evaluate = (work, ...args) => command("/execute/sync", { script: `return (${work})(...arguments)`, args });
-  const mouse = (...actions) => command("/actions", { actions: [{ type: "pointer", id: "mouse", actions }] });
+  const evaluate = (work, ...args) =>
+    command("/execute/sync", { script: `return (${work})(...arguments)`, args });
+  const mouse = (...actions) =>
+    command("/actions", { actions: [{ type: "pointer", id: "mouse", actions }] });
 
   /** Repeats `attempt` until its result has no `problem`. */
   async function wait(what, attempt) {
@@ -60,8 +77,16 @@ export async function startUser() {
   }
 
   async function resize({ width, height }) {
-    const [frameWidth, frameHeight] = await evaluate(() => [outerWidth - innerWidth, outerHeight - innerHeight]);
-    await command("/window/rect", { x: 0, y: 0, width: width + frameWidth, height: height + frameHeight });
+    const [frameWidth, frameHeight] = await evaluate(() => [
+      outerWidth - innerWidth,
+      outerHeight - innerHeight,
+    ]);
+    await command("/window/rect", {
+      x: 0,
+      y: 0,
+      width: width + frameWidth,
+      height: height + frameHeight,
+    });
     await wait("the window", async () => {
       const found = await evaluate(() => innerWidth);
       return found === width ? {} : { problem: `is ${found} pixels wide` };
@@ -73,14 +98,21 @@ export async function startUser() {
     visit: (url) => command("/url", { url }),
     reload: () => command("/refresh", {}),
     /** Waits until `test` holds in the page. */
-    until: (what, test, ...args) => wait(`"${what}"`, async () => ((await evaluate(test, ...args)) ? {} : { problem: "is not true" })),
-    sees: (selector, ...texts) => wait(JSON.stringify([selector, ...texts]), () => evaluate(locate, { selector, texts })),
+    until: (what, test, ...args) =>
+      wait(`"${what}"`, async () =>
+        (await evaluate(test, ...args)) ? {} : { problem: "is not true" },
+      ),
+    sees: (selector, ...texts) =>
+      wait(JSON.stringify([selector, ...texts]), () => evaluate(locate, { selector, texts })),
     click: (selector, ...texts) => click({ selector, texts }),
     async press(...names) {
       for (const name of names) await click({ selector: CONTROLS, name });
     },
     async type(text) {
-      const actions = [...text].flatMap((value) => [{ type: "keyDown", value }, { type: "keyUp", value }]);
+      const actions = [...text].flatMap((value) => [
+        { type: "keyDown", value },
+        { type: "keyUp", value },
+      ]);
       await command("/actions", { actions: [{ type: "key", id: "keyboard", actions }] });
     },
     async fill(name, text) {
@@ -89,8 +121,12 @@ export async function startUser() {
     },
     /** Answers the file dialog of the page's only file input. */
     async chooseFiles(paths) {
-      await self.until("there is a file input", () => Boolean(document.querySelector("input[type=file]")));
-      const [input] = Object.values(await command("/element", { using: "css selector", value: "input[type=file]" }));
+      await self.until("there is a file input", () =>
+        Boolean(document.querySelector("input[type=file]")),
+      );
+      const [input] = Object.values(
+        await command("/element", { using: "css selector", value: "input[type=file]" }),
+      );
       await command(`/element/${input}/value`, { text: paths.join("\n") });
     },
     /** Checks that nothing scrolls sideways. If `EIDER_TESTS_SCREENSHOTS` names a directory, it saves the screen at both widths. */
@@ -98,8 +134,13 @@ export async function startUser() {
       const directory = process.env.EIDER_TESTS_SCREENSHOTS;
       for (const size of directory ? [PHONE, DESKTOP] : [PHONE]) {
         if (size !== PHONE) await resize(size);
-        await self.until("nothing scrolls sideways", () => [...document.querySelectorAll("html, .dialog-body")].every((one) =>
-          one.scrollWidth <= one.clientWidth || (one.matches(".dialog-body") && getComputedStyle(one).overflowX === "hidden")));
+        await self.until("nothing scrolls sideways", () =>
+          [...document.querySelectorAll("html, .dialog-body")].every(
+            (one) =>
+              one.scrollWidth <= one.clientWidth ||
+              (one.matches(".dialog-body") && getComputedStyle(one).overflowX === "hidden"),
+          ),
+        );
         if (directory) await self.screenshot(`${name}-${size.width}`);
       }
       if (directory) await resize(PHONE);
@@ -109,7 +150,11 @@ export async function startUser() {
       if (!directory) return;
       // WebDriver's own command often never answers. Nothing tells when the screen has been painted.
       await sleep(1_000);
-      const part = await evaluate(() => ({ top: outerHeight - innerHeight, width: innerWidth, height: innerHeight }));
+      const part = await evaluate(() => ({
+        top: outerHeight - innerHeight,
+        width: innerWidth,
+        height: innerHeight,
+      }));
       writeFileSync(`${directory}/webkit-${name}.png`, screenPicture(process.env.HOME, part));
     },
   };

@@ -4,7 +4,11 @@ window.received = [];
 
 class StanzaApp {
   async logIn(url, jid, password) {
-    this.client = XMPP.createClient({ jid, password, transports: { [url.startsWith("wss:") ? "websocket" : "bosh"]: url } });
+    this.client = XMPP.createClient({
+      jid,
+      password,
+      transports: { [url.startsWith("wss:") ? "websocket" : "bosh"]: url },
+    });
     this.client.on("chat", (message) => window.received.push(message.body));
     if (url.startsWith("https:")) this.keepSession();
     await new Promise((resolve, reject) => {
@@ -44,7 +48,9 @@ class StanzaApp {
 class StropheApp {
   logIn(url, jid, password) {
     // With `keepalive`, a BOSH session continues after a reload.
-    const connection = (this.connection = new Strophe.Connection(url, { keepalive: url.startsWith("https:") }));
+    const connection = (this.connection = new Strophe.Connection(url, {
+      keepalive: url.startsWith("https:"),
+    }));
     const onMessage = (message) => {
       window.received.push(message.querySelector("body").textContent);
       return true;
@@ -68,7 +74,9 @@ class StropheApp {
   }
 
   async ping() {
-    const ping = $iq({ type: "get", to: this.connection.domain }).c("ping", { xmlns: "urn:xmpp:ping" });
+    const ping = $iq({ type: "get", to: this.connection.domain }).c("ping", {
+      xmlns: "urn:xmpp:ping",
+    });
     await new Promise((resolve, reject) => {
       this.connection.sendIQ(ping, resolve, reject);
       this.connection.flush();

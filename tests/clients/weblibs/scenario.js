@@ -31,7 +31,10 @@ await romeo.start();
 
 /** Calls a method of the app in page.js. */
 const app = (method, ...values) =>
-  within(page.evaluate((method, values) => window.app[method](...values), method, values), method);
+  within(
+    page.evaluate((method, values) => window.app[method](...values), method, values),
+    method,
+  );
 
 /** Sends a message to the page's user, and waits until the server has handled it. */
 async function write(text) {
@@ -41,7 +44,11 @@ async function write(text) {
 
 /** Checks that exactly these messages have arrived since the last call. */
 async function receives(...texts) {
-  await page.waitForFunction((last) => window.received.includes(last), { polling: 20 }, texts.at(-1));
+  await page.waitForFunction(
+    (last) => window.received.includes(last),
+    { polling: 20 },
+    texts.at(-1),
+  );
   // The server has one request for an acknowledgement open at a time, so the last one can take two round trips.
   await app("ping");
   await app("ping");
@@ -53,18 +60,21 @@ for (const library of env.LIBRARIES.split(" ")) {
   for (const [transport, url] of Object.entries(URLS)) {
     const logIn = () => app("logIn", url, env.EIDER_JULIET, env.EIDER_PASSWORD);
     await page.goto(`http://localhost:${site.address().port}/`);
-    await step(`${library} by ${transport}: the messages of a short visit do not come again`, async () => {
-      await write("while offline");
-      await logIn();
-      await app("send", String(romeo.jid), "hello");
-      await romeo.stanza("the page's message", body("hello"));
-      await write("while online");
-      await receives("while offline", "while online");
-      await app("logOut");
-      await logIn();
-      await write("second visit");
-      await receives("second visit");
-    });
+    await step(
+      `${library} by ${transport}: the messages of a short visit do not come again`,
+      async () => {
+        await write("while offline");
+        await logIn();
+        await app("send", String(romeo.jid), "hello");
+        await romeo.stanza("the page's message", body("hello"));
+        await write("while online");
+        await receives("while offline", "while online");
+        await app("logOut");
+        await logIn();
+        await write("second visit");
+        await receives("second visit");
+      },
+    );
     await step(`${library} by ${transport}: messages during a reload arrive`, async () => {
       if (library !== "stanza") await app("idle");
       await page.reload();

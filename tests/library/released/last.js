@@ -8,8 +8,16 @@ export const directory = scratch();
 
 // The tests run as root, who need not own the clone.
 const git = ["-c", "safe.directory=*", "-C", REPOSITORY];
-await run("git", [...git, "archive", `--output=${directory}/library.tar`, `${commit}:web/client`]).catch((cause) => {
-  throw new Error(`The library of ${commit} cannot be read. In a shallow clone, run git fetch --unshallow.`, { cause });
+await run("git", [
+  ...git,
+  "archive",
+  `--output=${directory}/library.tar`,
+  `${commit}:web/client`,
+]).catch((cause) => {
+  throw new Error(
+    `The library of ${commit} cannot be read. In a shallow clone, run git fetch --unshallow.`,
+    { cause },
+  );
 });
 await run("tar", ["-xf", "library.tar"], { cwd: directory });
 

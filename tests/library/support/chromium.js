@@ -7,8 +7,11 @@ import { REPOSITORY } from "./devices.js";
 /** Returns the page's origin. */
 export function serveLibrary(directory) {
   createServer(async ({ url }, response) => {
-    if (!url.endsWith(".js")) return response.setHeader("content-type", "text/html").end("<!doctype html>");
-    response.setHeader("content-type", "text/javascript").setHeader("cache-control", "max-age=3600");
+    if (!url.endsWith(".js"))
+      return response.setHeader("content-type", "text/html").end("<!doctype html>");
+    response
+      .setHeader("content-type", "text/javascript")
+      .setHeader("cache-control", "max-age=3600");
     response.end(await readFile(`${directory}${url}`));
   })
     .listen(22000, "127.0.0.1")

@@ -17,7 +17,8 @@ console.error = (error) => {
   process.exitCode = 1;
 };
 
-export const equals = (read, expected) => eventually(async () => assert.deepEqual(await read(), expected));
+export const equals = (read, expected) =>
+  eventually(async () => assert.deepEqual(await read(), expected));
 
 export class Device {
   stored = new Map();
@@ -28,7 +29,11 @@ export class Device {
 
   /** `server.port` is read for each connection. */
   static async create(server, address, options) {
-    const device = Object.assign(new Device(), { server, address, proxy: await Proxy.start(() => server.port) });
+    const device = Object.assign(new Device(), {
+      server,
+      address,
+      proxy: await Proxy.start(() => server.port),
+    });
     device.start({ password: PASSWORD, ...options });
     return device;
   }
@@ -64,7 +69,8 @@ export class Device {
         get: async (key) => stored.get(key),
         update: async (key, change) => void stored.set(key, change(stored.get(key))),
       },
-      rewriteUploadUrl: (url) => url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${this.server.port}`),
+      rewriteUploadUrl: (url) =>
+        url.replace(/^https:\/\/[^/]+/, `http://127.0.0.1:${this.server.port}`),
       ...options,
     });
   }
@@ -87,22 +93,29 @@ export class Device {
 
   timeline(peer) {
     const conversation = this.with(peer);
-    if (!this.timelines.has(conversation)) this.timelines.set(conversation, conversation.timeline());
+    if (!this.timelines.has(conversation))
+      this.timelines.set(conversation, conversation.timeline());
     return this.timelines.get(conversation);
   }
 
   messages = (peer) => this.timeline(peer).get().messages;
   texts = (peer) => this.messages(peer).map((message) => message.text);
-  summary = (peer) => this.chat.conversations.get()?.find(({ address }) => address === this.with(peer).address);
+  summary = (peer) =>
+    this.chat.conversations.get()?.find(({ address }) => address === this.with(peer).address);
   drained = () => equals(() => this.chat.unsent.get(), []);
-  hasWritten = (text) => eventually(() => this.sent.some((frame) => frame.includes(`<body>${text}<`)));
+  hasWritten = (text) =>
+    eventually(() => this.sent.some((frame) => frame.includes(`<body>${text}<`)));
 
   /** Waits for a message that is no longer queued. */
   sees = (peer, text) =>
     eventually(
       () =>
-        this.messages(peer).find((message) => message.text === text && message.state !== "queued") ??
-        assert.fail(`${this.address} lacks "${text}": ${JSON.stringify(this.timeline(peer).get())}`),
+        this.messages(peer).find(
+          (message) => message.text === text && message.state !== "queued",
+        ) ??
+        assert.fail(
+          `${this.address} lacks "${text}": ${JSON.stringify(this.timeline(peer).get())}`,
+        ),
     );
 
   async say(peer, text, content) {
@@ -118,13 +131,19 @@ export async function plainSession(server, address, work) {
   socket.on("message", (frame) => frames.push(String(frame)));
   await once(socket, "open");
   async function exchange(stanzas, end = /^<iq/) {
-    for (const stanza of stanzas) socket.send(stanza.replace(/^<(iq|message|presence)/, "$& xmlns='jabber:client'"));
-    await eventually(() => frames.some((frame) => end.test(frame)) || socket.readyState !== WebSocket.OPEN);
+    for (const stanza of stanzas)
+      socket.send(stanza.replace(/^<(iq|message|presence)/, "$& xmlns='jabber:client'"));
+    await eventually(
+      () => frames.some((frame) => end.test(frame)) || socket.readyState !== WebSocket.OPEN,
+    );
     assert.equal(socket.readyState, WebSocket.OPEN, frames.join());
     return frames.splice(0);
   }
   const response = Buffer.from(`\0${address.split("@")[0]}\0${PASSWORD}`).toString("base64");
-  await exchange(["<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>"], /features/);
+  await exchange(
+    ["<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>"],
+    /features/,
+  );
   await exchange(
     [
       `<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>${response}</initial-response>
@@ -136,7 +155,12 @@ export async function plainSession(server, address, work) {
 }
 
 /** The bodies in an archive, including the duplicates that a timeline would hide. `part` can select something else. */
-export const archivedTexts = (server, address, archive = address, part = /queryid=.*<body>(.*?)<\/body>/s) =>
+export const archivedTexts = (
+  server,
+  address,
+  archive = address,
+  part = /queryid=.*<body>(.*?)<\/body>/s,
+) =>
   plainSession(server, address, async (exchange) => {
     const texts = [];
     for (let after = ""; ;) {

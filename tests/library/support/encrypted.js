@@ -78,7 +78,12 @@ export class Tab extends Device {
 
   /** The first tab of a browser logs in. */
   static async open(server, address, browser = new Browser()) {
-    const tab = Object.assign(new Tab(), { server, address, browser, proxy: await Proxy.start(() => server.port) });
+    const tab = Object.assign(new Tab(), {
+      server,
+      address,
+      browser,
+      proxy: await Proxy.start(() => server.port),
+    });
     tab.start(browser.values.has(`${address}/device`) ? {} : { password: PASSWORD });
     await tab.online();
     await eventually(() => Boolean(tab.omemo.device.get()));
@@ -102,7 +107,8 @@ export class Tab extends Device {
 }
 
 const ping = "<iq type='get' id='ping'><ping xmlns='urn:xmpp:ping'/></iq>";
-export const sendAs = (server, address, ...stanzas) => plainSession(server, address, (exchange) => exchange([...stanzas, ping]));
+export const sendAs = (server, address, ...stanzas) =>
+  plainSession(server, address, (exchange) => exchange([...stanzas, ping]));
 
 export async function readNode(server, address, node, owner = address) {
   const request = `<iq type='get' id='read' to='${owner}'><pubsub xmlns='http://jabber.org/protocol/pubsub'>
@@ -111,7 +117,9 @@ export async function readNode(server, address, node, owner = address) {
 }
 
 export const listedDevices = async (server, address) =>
-  [...(await readNode(server, address, "devicelist")).matchAll(/<device id=.(\d+)/g)].map(([, id]) => Number(id));
+  [...(await readNode(server, address, "devicelist")).matchAll(/<device id=.(\d+)/g)].map(
+    ([, id]) => Number(id),
+  );
 
 export const publish = (server, address, node, payload, access = "open") =>
   plainSession(server, address, (exchange) =>
@@ -124,7 +132,8 @@ export const publish = (server, address, node, payload, access = "open") =>
     ]),
   );
 
-export const listOf = (...ids) => `<list xmlns='${OMEMO}'>${ids.map((id) => `<device id='${id}'/>`).join("")}</list>`;
+export const listOf = (...ids) =>
+  `<list xmlns='${OMEMO}'>${ids.map((id) => `<device id='${id}'/>`).join("")}</list>`;
 
 /** It only writes, and has one session. */
 export class Puppet {
@@ -146,7 +155,9 @@ export class Puppet {
 
   /** It always takes the first prekey. */
   meet(tab) {
-    const bundle = bundleOf(JSON.parse(Buffer.from(tab.browser.values.get(`${tab.address}/omemo/keys`))).store);
+    const bundle = bundleOf(
+      JSON.parse(Buffer.from(tab.browser.values.get(`${tab.address}/omemo/keys`))).store,
+    );
     this.session = picomemo.initiate(this.store, bundle, bundle.preKeys[0]);
     this.recipient = tab.id;
     return this;
@@ -154,7 +165,8 @@ export class Puppet {
 
   /** As if that many messages had been lost. */
   skip(count) {
-    for (; count > 0; count--) this.session = picomemo.encrypt(this.session, new Uint8Array(32)).session;
+    for (; count > 0; count--)
+      this.session = picomemo.encrypt(this.session, new Uint8Array(32)).session;
   }
 
   /** Returns the `<encrypted/>` element. `damage` can change the envelope. */
@@ -162,7 +174,12 @@ export class Puppet {
     const { key, iv, payload } = await encryptText(text);
     const { session, ...message } = picomemo.encrypt(this.session, key);
     this.session = session;
-    const envelope = { device: this.id, iv, payload, keys: [{ device: this.recipient, ...message }] };
+    const envelope = {
+      device: this.id,
+      iv,
+      payload,
+      keys: [{ device: this.recipient, ...message }],
+    };
     damage(envelope);
     return String(writeEnvelope(envelope));
   }

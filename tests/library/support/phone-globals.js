@@ -10,7 +10,8 @@ function register(object) {
 }
 
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-const bits = (numbers, width) => numbers.map((number) => number.toString(2).padStart(width, "0")).join("");
+const bits = (numbers, width) =>
+  numbers.map((number) => number.toString(2).padStart(width, "0")).join("");
 
 // Newer versions of the engine have these three.
 Object.defineProperty(Array.prototype, "at", {
@@ -20,12 +21,16 @@ Object.defineProperty(Array.prototype, "at", {
 });
 globalThis.btoa = (text) => {
   const codes = text.split("").map((byte) => byte.charCodeAt(0));
-  const digits = (bits(codes, 8).match(/.{1,6}/g) ?? []).map((six) => DIGITS[parseInt(six.padEnd(6, "0"), 2)]).join("");
+  const digits = (bits(codes, 8).match(/.{1,6}/g) ?? [])
+    .map((six) => DIGITS[parseInt(six.padEnd(6, "0"), 2)])
+    .join("");
   return digits.padEnd(Math.ceil(digits.length / 4) * 4, "=");
 };
 globalThis.atob = (text) => {
   const values = [...text.replace(/=/g, "")].map((digit) => DIGITS.indexOf(digit));
-  return String.fromCharCode(...(bits(values, 6).match(/.{8}/g) ?? []).map((byte) => parseInt(byte, 2)));
+  return String.fromCharCode(
+    ...(bits(values, 6).match(/.{8}/g) ?? []).map((byte) => parseInt(byte, 2)),
+  );
 };
 
 Object.assign(globalThis, {
@@ -51,7 +56,8 @@ Object.assign(globalThis, {
 
   Blob: class {
     constructor(parts) {
-      if (parts.some((part) => typeof part !== "string")) throw new Error("Creating blobs from bytes is not supported");
+      if (parts.some((part) => typeof part !== "string"))
+        throw new Error("Creating blobs from bytes is not supported");
     }
   },
 
@@ -72,7 +78,8 @@ Object.assign(globalThis, {
     headers = {};
     open = (method, url) => Object.assign(this, { method, url });
     setRequestHeader = (name, value) => (this.headers[name] = value);
-    send = (body) => host("request", register(this), this.method, this.url, this.headers, body.uri ?? [...body]);
+    send = (body) =>
+      host("request", register(this), this.method, this.url, this.headers, body.uri ?? [...body]);
     end(status) {
       this.status = status;
       this.onloadend();
@@ -83,7 +90,8 @@ Object.assign(globalThis, {
   dispatch(id, method, argument) {
     try {
       if (id) objects.get(id)?.[method]?.(argument);
-      else Promise.resolve((0, eval)(argument)).then((value) => host("result", value), console.error);
+      else
+        Promise.resolve((0, eval)(argument)).then((value) => host("result", value), console.error);
       while (microtasks.length > 0) microtasks.shift()();
     } catch (error) {
       console.error(error);

@@ -11,20 +11,35 @@ export const HERMES = require.resolve("hermes-engine-cli/linux64-bin/hermes");
 
 /** As Metro does it. */
 function compile(code) {
-  const options = { unstable_transformProfile: "hermes-stable", enableBabelRuntime: false, dev: false };
+  const options = {
+    unstable_transformProfile: "hermes-stable",
+    enableBabelRuntime: false,
+    dev: false,
+  };
   const presets = [[require("@react-native/babel-preset"), options]];
-  return require("@babel/core").transformSync(code, { presets, filename: "app.js", sourceType: "script", configFile: false })
-    .code;
+  return require("@babel/core").transformSync(code, {
+    presets,
+    filename: "app.js",
+    sourceType: "script",
+    configFile: false,
+  }).code;
 }
 
 const esbuild = `${REPOSITORY}/target/tools/web-bundle/node_modules/.bin/esbuild`;
-const bundle = await run(esbuild, ["--bundle", "--global-name=library", `${REPOSITORY}/web/client/index.js`]);
+const bundle = await run(esbuild, [
+  "--bundle",
+  "--global-name=library",
+  `${REPOSITORY}/web/client/index.js`,
+]);
 const GLOBALS = `(function () {${compile(readFileSync(new URL("phone-globals.js", import.meta.url), "utf8"))}\n})()`;
 const LIBRARY = `(function () {${compile(bundle.stdout)}\nglobalThis.library = library;})()`;
 
 /** JSON in ASCII, because the REPL's encoding depends on the locale. */
 const literal = (value) =>
-  JSON.stringify(value).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  JSON.stringify(value).replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 
 export class Phone {
   /** What the library has logged. */
@@ -38,7 +53,9 @@ export class Phone {
       this.#process.kill();
       for (const socket of this.#sockets.values()) socket.terminate();
     });
-    this.#process.stdin.on("error", () => {}).write(`void eval(${literal(GLOBALS)})\nvoid eval(${literal(LIBRARY)})\n`);
+    this.#process.stdin
+      .on("error", () => {})
+      .write(`void eval(${literal(GLOBALS)})\nvoid eval(${literal(LIBRARY)})\n`);
     createInterface(this.#process.stdout).on("line", (line) => {
       const text = line.replace(/^(>> )*/, "");
       if (text.startsWith("@")) {
@@ -74,7 +91,8 @@ export class Phone {
       const socket = new WebSocket(url, protocol);
       this.#sockets.set(id, socket);
       socket.on("message", (data) => this.#dispatch(id, "onmessage", { data: String(data) }));
-      for (const event of ["open", "close", "error"]) socket.on(event, () => this.#dispatch(id, `on${event}`));
+      for (const event of ["open", "close", "error"])
+        socket.on(event, () => this.#dispatch(id, `on${event}`));
     },
     send: (id, frame) => this.#sockets.get(id).send(frame),
     close: (id) => this.#sockets.get(id).terminate(),

@@ -16,7 +16,9 @@ export class Proxy {
   /** `port` returns the server's port for each connection. */
   static async start(port) {
     const proxy = new Proxy();
-    const listener = createServer({ noDelay: true, allowHalfOpen: true }, (client) => proxy.#accept(client, port()));
+    const listener = createServer({ noDelay: true, allowHalfOpen: true }, (client) =>
+      proxy.#accept(client, port()),
+    );
     await once(listener.listen(0, "127.0.0.1").unref(), "listening");
     proxy.url = `ws://127.0.0.1:${listener.address().port}/ws`;
     return proxy;

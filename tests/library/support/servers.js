@@ -32,7 +32,11 @@ export async function eventually(check, pauseMs = 25) {
 /** A program in the background. It does not keep the test running, and ends with the namespace at the latest. */
 export function daemon(log, [program, ...words], env) {
   const output = openSync(log, "a");
-  const child = spawn(program, words, { stdio: ["ignore", output, output], cwd: "/", env: { ...process.env, ...env } });
+  const child = spawn(program, words, {
+    stdio: ["ignore", output, output],
+    cwd: "/",
+    env: { ...process.env, ...env },
+  });
   child.unref();
   const isRunning = () => child.exitCode === null && child.signalCode === null;
   async function kill() {
@@ -74,7 +78,13 @@ export class Eider {
   directory = scratch();
 
   /** `hasBackend` adds what the manual's programs use: the API on its default port, and HTTPS for uploads. */
-  constructor({ number = 0, options = "federation.enabled = false", host = "", env, hasBackend = false } = {}) {
+  constructor({
+    number = 0,
+    options = "federation.enabled = false",
+    host = "",
+    env,
+    hasBackend = false,
+  } = {}) {
     this.port = 21000 + number;
     this.clientPort = 21100 + number;
     this.env = env;
@@ -98,7 +108,10 @@ export class Eider {
 
   async start() {
     this.launch();
-    await eventually(async () => (await fetch(`http://127.0.0.1:${this.port}/`, { redirect: "manual" })).text(), 200);
+    await eventually(
+      async () => (await fetch(`http://127.0.0.1:${this.port}/`, { redirect: "manual" })).text(),
+      200,
+    );
     await eventually(() => this.command("status"), 300);
     return this;
   }
@@ -127,7 +140,8 @@ export const DATABASE = "postgres://postgres@127.0.0.1:21999/postgres";
 export async function startCluster({ options, ...others }) {
   const directory = scratch();
   const programs = `/usr/lib/postgresql/${Math.max(...readdirSync("/usr/lib/postgresql"))}/bin`;
-  const asPostgres = (name, ...words) => run("runuser", ["-u", "postgres", "--", `${programs}/${name}`, ...words], { cwd: "/" });
+  const asPostgres = (name, ...words) =>
+    run("runuser", ["-u", "postgres", "--", `${programs}/${name}`, ...words], { cwd: "/" });
   await asPostgres("initdb", "--auth=trust", "--encoding=UTF8", "--no-sync", `${directory}/data`);
   await asPostgres(
     "pg_ctl",
@@ -154,5 +168,8 @@ export async function startCluster({ options, ...others }) {
 export const toleratesFailure = (members) =>
   eventually(async () => {
     const [status] = await members[0].command("cluster", "status");
-    return status.deaths_borne > 0 && status.members.filter((member) => member.up && member.slots > 0).length === members.length;
+    return (
+      status.deaths_borne > 0 &&
+      status.members.filter((member) => member.up && member.slots > 0).length === members.length
+    );
   }, 1000);

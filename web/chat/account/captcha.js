@@ -13,7 +13,8 @@ export function solveCaptcha(picture) {
         const cancel = () => reject(new ExplainedError(''));
         showDialog(
             texts.captcha,
-            (close) => html`<${Captcha} picture=${picture} onAnswer=${resolve} onGone=${cancel} close=${close} />`,
+            (close) =>
+                html`<${Captcha} picture=${picture} onAnswer=${resolve} onGone=${cancel} close=${close} />`,
         );
     });
 }

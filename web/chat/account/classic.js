@@ -10,22 +10,30 @@ const KEPT = /(^|\/)converse\.(omemo|devicelist|client-config)/;
 export function classicLogin() {
     const stored = JSON.parse(localStorage.getItem('eiderLogin') ?? 'null');
     const device = localStorage.getItem('eiderAgent');
-    return stored && device ? { address: String(stored.jid), token: { device, secret: String(stored.token) } } : undefined;
+    return stored && device
+        ? { address: String(stored.jid), token: { device, secret: String(stored.token) } }
+        : undefined;
 }
 
 /** Two clients with one device id would replace each other's tokens and sessions. */
 export function forgetClassicLogin() {
-    for (const key of ['eiderLogin', 'eiderAgent', 'eiderResource', 'conversejs-session-jid']) localStorage.removeItem(key);
+    for (const key of ['eiderLogin', 'eiderAgent', 'eiderResource', 'conversejs-session-jid'])
+        localStorage.removeItem(key);
 }
 
 export async function logOutOfClassic() {
     const login = classicLogin();
     forgetClassicLogin();
     for (const storage of [localStorage, sessionStorage]) {
-        const keys = Object.keys(storage).filter((key) => /converse|strophe/.test(key) && !KEPT.test(key));
+        const keys = Object.keys(storage).filter(
+            (key) => /converse|strophe/.test(key) && !KEPT.test(key),
+        );
         for (const key of keys) storage.removeItem(key);
     }
-    await Promise.all([clearDatabase(), login && createChat({ url: SOCKET_URL, ...login }).logout()]);
+    await Promise.all([
+        clearDatabase(),
+        login && createChat({ url: SOCKET_URL, ...login }).logout(),
+    ]);
 }
 
 async function clearDatabase() {
@@ -46,7 +54,8 @@ function clearTable(database, name) {
     const transaction = database.transaction(name, 'readwrite');
     const table = transaction.objectStore(name);
     const keys = table.getAllKeys();
-    keys.onsuccess = () => keys.result.filter((key) => !KEPT.test(String(key))).forEach((key) => table.delete(key));
+    keys.onsuccess = () =>
+        keys.result.filter((key) => !KEPT.test(String(key))).forEach((key) => table.delete(key));
     return new Promise((resolve, reject) => {
         transaction.oncomplete = resolve;
         transaction.onabort = () => reject(transaction.error);

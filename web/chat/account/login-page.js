@@ -44,7 +44,9 @@ async function createAccount(address, password) {
     try {
         await register({ url: SOCKET_URL, address, password, solveCaptcha: ask });
     } catch (error) {
-        throw hadCaptcha && codeOf(error) === 'not-acceptable' ? new ExplainedError(texts.captchaRefused) : error;
+        throw hadCaptcha && codeOf(error) === 'not-acceptable'
+            ? new ExplainedError(texts.captchaRefused)
+            : error;
     }
 }
 
@@ -55,7 +57,9 @@ export function LoginPage() {
 
     /** @param {Record<string, string>} values */
     async function submit({ name, username, password }) {
-        const address = username.includes('@') ? username.trim() : `${isNew ? username.trim() : asUsername(username)}@${domain}`;
+        const address = username.includes('@')
+            ? username.trim()
+            : `${isNew ? username.trim() : asUsername(username)}@${domain}`;
         if (isNew) await createAccount(address, password);
         await logIn(address, password);
         if (name?.trim()) await attempt(client().people.setProfile({ name: name.trim() }));
@@ -85,15 +89,21 @@ export function LoginPage() {
                     <${PasswordField} isNew=${isNew} />
                     <${TrustBox} />
                 <//>
-                ${!isNew && html`
+                ${
+                    !isNew &&
+                    html`
                     <details class="login-help">
                         <summary class="link">${texts.forgotLogin}</summary>
                         <p>${texts.forgotLoginHint}</p>
                     </details>
-                `}
-                ${registration && html`
+                `
+                }
+                ${
+                    registration &&
+                    html`
                     <button class="link" onClick=${() => setNew(!isNew)}>${isNew ? texts.haveAccount : texts.newHere}</button>
-                `}
+                `
+                }
             </div>
             <small>${texts.privacy}</small>
             <small><a href="classic">${texts.classic}</a></small>
@@ -125,7 +135,8 @@ function PasswordField({ isNew }) {
 }
 
 function TrustBox() {
-    const choose = (/** @type {{target: HTMLInputElement}} */ { target }) => chooseTrust(target.checked);
+    const choose = (/** @type {{target: HTMLInputElement}} */ { target }) =>
+        chooseTrust(target.checked);
     return html`
         <div class="trust">
             <input id="trust" type="checkbox" aria-describedby="trust-hint" defaultChecked=${wantsTrust()} onChange=${choose} />

@@ -38,7 +38,13 @@ export function chooseTrust(isTrusted) {
 /** @param {Pick<Options, 'address' | 'password' | 'token'>} credentials @param {boolean} isTrusted */
 function connect(credentials, isTrusted) {
     const store = isTrusted ? indexedDbStore(DATABASE) : untrustedStore;
-    return createChat({ url: SOCKET_URL, device: DEVICE, store, encryption: startEncryption(isTrusted), ...credentials });
+    return createChat({
+        url: SOCKET_URL,
+        device: DEVICE,
+        store,
+        encryption: startEncryption(isTrusted),
+        ...credentials,
+    });
 }
 
 /** @param {Chat} chat @param {boolean} isTrusted */
@@ -118,7 +124,11 @@ async function joinWhenOnline(chat, room) {
         try {
             return await chat.groups.join(room);
         } catch (error) {
-            if (!(error instanceof ChatError && error.isTemporary) || attempts === JOIN_ATTEMPTS_MAX) throw error;
+            if (
+                !(error instanceof ChatError && error.isTemporary) ||
+                attempts === JOIN_ATTEMPTS_MAX
+            )
+                throw error;
         }
     }
 }
@@ -127,7 +137,12 @@ export async function logOut() {
     isLoggingOut = true;
     forgetEmoji();
     localStorage.removeItem(ACCOUNT);
-    await Promise.allSettled([client().logout(), logOutOfClassic(), unsubscribeFromPush(), navigator.clearAppBadge?.()]);
+    await Promise.allSettled([
+        client().logout(),
+        logOutOfClassic(),
+        unsubscribeFromPush(),
+        navigator.clearAppBadge?.(),
+    ]);
     forgetEncryption();
     // This also removes what the logins of other accounts have left.
     await new Promise((resolve) => {

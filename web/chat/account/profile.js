@@ -22,11 +22,15 @@ import { logOut } from './login.js';
 export const showOwnProfile = () =>
     showDialog(texts.profile, () => html`<${OwnProfile} />`, 'tall');
 
-export const accountUrl = () => `../account?${new URLSearchParams({ host: domainOf(client().address) })}`;
+export const accountUrl = () =>
+    `../account?${new URLSearchParams({ host: domainOf(client().address) })}`;
 
 export function confirmLogout() {
     const count = client().unsent.get().length;
-    const losses = [count > 0 && fill(texts.logOutUnsent, { count }), mayLoseMessages() && texts.logOutEncrypted];
+    const losses = [
+        count > 0 && fill(texts.logOutUnsent, { count }),
+        mayLoseMessages() && texts.logOutEncrypted,
+    ];
     confirmAction(texts.logOut, losses.filter(Boolean).join(' ') || texts.logOutHint, logOut);
 }
 
@@ -35,7 +39,8 @@ async function save(changes) {
     const { address, people } = client();
     await people.setProfile(changes);
     await loadProfile(address);
-    if (changes.name && profileOf(address).get().name !== changes.name) throw new ExplainedError(texts.nameKept);
+    if (changes.name && profileOf(address).get().name !== changes.name)
+        throw new ExplainedError(texts.nameKept);
 }
 
 function OwnProfile() {
@@ -51,17 +56,22 @@ function OwnProfile() {
             <${ActionRow} icon="Languages" label=${texts.classic} href="classic" />
             <${ActionRow} icon="LogOut" label=${texts.logOut} isDanger onClick=${confirmLogout} />
         </div>
-        ${blocked.length > 0 && html`
+        ${
+            blocked.length > 0 &&
+            html`
             <div class="section">
                 <h3>${texts.blockedPeople}</h3>
-                ${blocked.map((person) => html`
+                ${blocked.map(
+                    (person) => html`
                     <div key=${person} class="row">
                         <${Person} address=${person} />
                         <button class="button" onClick=${() => attempt(unblock(person))}>${texts.unblock}</button>
                     </div>
-                `)}
+                `,
+                )}
             </div>
-        `}
+        `
+        }
         <details class="licences">
             <summary>${texts.licences}</summary>
             <a href="vendor/LICENSES" target="_blank">Preact, Lucide, Emojibase</a>

@@ -17,7 +17,9 @@ import { hasMetadata, isPhoto, preparePhoto } from './photos.js';
 const VIDEO_TIMEOUT_MS = 3000;
 
 export const trayOf = perAddress(() =>
-    liveValue(/** @type {Tray} */ ({ files: [], preparations: 0, wantsOriginals: false, warnings: [] })),
+    liveValue(
+        /** @type {Tray} */ ({ files: [], preparations: 0, wantsOriginals: false, warnings: [] }),
+    ),
 );
 
 /** @param {string} address @param {(tray: Tray) => Partial<Tray>} change */
@@ -27,7 +29,8 @@ export function changeTray(address, change) {
 }
 
 /** @param {string} address @param {Chosen} file */
-export const addToTray = (address, file) => changeTray(address, ({ files }) => ({ files: [...files, file] }));
+export const addToTray = (address, file) =>
+    changeTray(address, ({ files }) => ({ files: [...files, file] }));
 
 /** Empties the tray, and returns the files in the form that the user has chosen. @param {string} address */
 export function takeFiles(address) {
@@ -38,7 +41,10 @@ export function takeFiles(address) {
 
 /** Both are 0 if the browser cannot play it. @param {File} file */
 async function videoDimensions(file) {
-    const video = Object.assign(document.createElement('video'), { preload: 'metadata', src: URL.createObjectURL(file) });
+    const video = Object.assign(document.createElement('video'), {
+        preload: 'metadata',
+        src: URL.createObjectURL(file),
+    });
     await new Promise((resolve) => {
         video.onloadedmetadata = video.onerror = resolve;
         setTimeout(resolve, VIDEO_TIMEOUT_MS);
@@ -55,7 +61,8 @@ async function prepare(file, warn) {
     try {
         return await preparePhoto(file);
     } catch {
-        if (await hasMetadata(file).catch(() => true)) warn(fill(texts.locationKept, { name: file.name }));
+        if (await hasMetadata(file).catch(() => true))
+            warn(fill(texts.locationKept, { name: file.name }));
         return unchanged;
     }
 }
@@ -63,12 +70,14 @@ async function prepare(file, warn) {
 /** @param {string} address @param {File[]} added */
 export async function attach(address, added) {
     const limit = client().maxFileBytes() ?? Infinity;
-    const warn = (/** @type {string} */ text) => changeTray(address, ({ warnings }) => ({ warnings: [...warnings, text] }));
+    const warn = (/** @type {string} */ text) =>
+        changeTray(address, ({ warnings }) => ({ warnings: [...warnings, text] }));
     changeTray(address, ({ preparations }) => ({ preparations: preparations + 1, warnings: [] }));
     // One at a time, because a decoded photo takes much memory.
     for (const file of added) {
         const chosen = await prepare(file, warn);
-        if (chosen.blob.size > limit) warn(fill(texts.fileTooLarge, { name: file.name, size: sizeText(limit) }));
+        if (chosen.blob.size > limit)
+            warn(fill(texts.fileTooLarge, { name: file.name, size: sizeText(limit) }));
         else addToTray(address, chosen);
     }
     changeTray(address, ({ preparations }) => ({ preparations: preparations - 1 }));

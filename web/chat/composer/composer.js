@@ -33,7 +33,9 @@ import { TextField } from './text-field.js';
 /** A private group works before its invitation is answered, and writing there is an answer. @param {string} address */
 function acceptInvitation(address) {
     const { groups } = client();
-    const isInvited = summaryOf(address).isGroup && groups.invitations.get().some(({ group }) => group === address);
+    const isInvited =
+        summaryOf(address).isGroup &&
+        groups.invitations.get().some(({ group }) => group === address);
     if (isInvited) groups.join(address).catch(console.warn);
 }
 
@@ -45,13 +47,17 @@ function useContent({ address, timeline, onShowNewest }) {
     const [draft, setDraft] = useDraft(conversation);
     const isEdit = intent?.kind === 'edit';
     const text = intent?.text ?? draft;
-    const setText = isEdit ? (/** @type {string} */ next) => intents.set({ ...intent, text: next }) : setDraft;
+    const setText = isEdit
+        ? (/** @type {string} */ next) => intents.set({ ...intent, text: next })
+        : setDraft;
     const trimmed = text.trim();
 
     /** @param {Content & {attachment?: Chosen}} content */
     async function queue(content) {
         const { attachment } = content;
-        const queued = conversation.send(content, SEND_OPTIONS).then((key) => attachment && keepOutgoingPhoto(key, attachment));
+        const queued = conversation
+            .send(content, SEND_OPTIONS)
+            .then((key) => attachment && keepOutgoingPhoto(key, attachment));
         if (await attempt(queued)) return;
         if (content.text) setDraft(content.text);
         if (attachment) addToTray(address, attachment);
@@ -61,7 +67,12 @@ function useContent({ address, timeline, onShowNewest }) {
     function send() {
         /** @type {(Content & {attachment?: Chosen})[]} */
         const contents = takeFiles(address).map((attachment) => ({ attachment }));
-        if (trimmed) contents.push({ ...contents.pop(), text: trimmed, mentions: findMentions(trimmed, address) });
+        if (trimmed)
+            contents.push({
+                ...contents.pop(),
+                text: trimmed,
+                mentions: findMentions(trimmed, address),
+            });
         if (contents.length === 0) return;
 
         contents[0].replyTo = intent?.message;
@@ -77,7 +88,8 @@ function useContent({ address, timeline, onShowNewest }) {
         if (!trimmed && !message.file) return;
         const mentions = findMentions(trimmed, address);
         // Another app's mentions need no "@", and the library keeps those.
-        const edit = () => conversation.edit(message, trimmed, mentions.length > 0 ? { mentions } : {});
+        const edit = () =>
+            conversation.edit(message, trimmed, mentions.length > 0 ? { mentions } : {});
         if (trimmed === message.text || (await attempt(edit()))) intents.set(undefined);
     }
 
@@ -104,7 +116,8 @@ export function Composer(props) {
     latestSubmit.current = submit;
 
     const cancel = () => intentOf(address).set(undefined);
-    const subject = intent && (messages.find(({ key }) => key === intent.message.key) ?? intent.message);
+    const subject =
+        intent && (messages.find(({ key }) => key === intent.message.key) ?? intent.message);
     useLayoutEffect(() => void (subject?.retracted && cancel()), [subject]);
     useLayoutEffect(() => {
         if (intent || !isTouchScreen()) field.current?.focus();
@@ -117,9 +130,14 @@ export function Composer(props) {
 
     const onFiles = (/** @type {File[]} */ added) => attach(address, added);
     const isEmpty = !text.trim() && files.length === 0 && preparations === 0 && !isEdit;
-    const keys = { Enter: !isTouchScreen() && submit, Escape: cancel, ArrowUp: isEmpty && !intent && editLast };
+    const keys = {
+        Enter: !isTouchScreen() && submit,
+        Escape: cancel,
+        ArrowUp: isEmpty && !intent && editLast,
+    };
     useEncryption();
-    const placeholder = files.length > 0 ? texts.caption : texts[isEncrypted(address) ? 'encrypted' : 'message'];
+    const placeholder =
+        files.length > 0 ? texts.caption : texts[isEncrypted(address) ? 'encrypted' : 'message'];
     const editor = html`
         <div class="composer-row">
             <div class="composer-box">
@@ -134,7 +152,11 @@ export function Composer(props) {
             }
         </div>
     `;
-    const recorder = { address, onSend: () => latestSubmit.current(), onClose: () => setRecording(false) };
+    const recorder = {
+        address,
+        onSend: () => latestSubmit.current(),
+        onClose: () => setRecording(false),
+    };
 
     return html`
         <div class="composer">
@@ -162,7 +184,11 @@ function SendButton({ isEdit, ...attributes }) {
 
 /** @param {Intent & {messages: readonly Message[], onCancel(): void}} props */
 function IntentBar({ kind, message, messages, onCancel }) {
-    const quotation = { message, caption: captionOf(message, messages)?.text, title: kind === 'edit' && texts.editMessage };
+    const quotation = {
+        message,
+        caption: captionOf(message, messages)?.text,
+        title: kind === 'edit' && texts.editMessage,
+    };
     return html`
         <div class="intent">
             <${Icon} name=${kind === 'edit' ? 'Pencil' : 'Reply'} label=${texts[kind]} />

@@ -8,7 +8,13 @@ import { useLayoutEffect, useRef, useState } from '../vendor/preact.js';
 export function useDraft(conversation) {
     const [draft, setDraft] = useState(conversation.draft.get);
     const writes = useRef({ count: 0, newest: '', queue: Promise.resolve() }).current;
-    useLayoutEffect(() => conversation.draft.subscribe(() => writes.count > 0 || setDraft(conversation.draft.get())), []);
+    useLayoutEffect(
+        () =>
+            conversation.draft.subscribe(
+                () => writes.count > 0 || setDraft(conversation.draft.get()),
+            ),
+        [],
+    );
     useLayoutEffect(() => () => conversation.setTyping(false), []);
 
     /** Stores each change at once, but skips those that are replaced while the store is busy. @param {string} text */

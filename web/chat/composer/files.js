@@ -28,8 +28,14 @@ export function DropTarget({ onFiles }) {
         const isText = clipboardData?.getData('text/html') && clipboardData.getData('text/plain');
         if (!isText) receive(event, clipboardData);
     });
-    useEvent(window, 'drop', (event) => receive(event, /** @type {DragEvent} */ (event).dataTransfer));
-    useEvent(window, 'dragleave', (event) => /** @type {DragEvent} */ (event).relatedTarget || setDragging(false));
+    useEvent(window, 'drop', (event) =>
+        receive(event, /** @type {DragEvent} */ (event).dataTransfer),
+    );
+    useEvent(
+        window,
+        'dragleave',
+        (event) => /** @type {DragEvent} */ (event).relatedTarget || setDragging(false),
+    );
     useEvent(window, 'dragover', (event) => {
         if (!(/** @type {DragEvent} */ (event).dataTransfer?.types.includes('Files'))) return;
         event.preventDefault();
@@ -45,10 +51,8 @@ export function DropTarget({ onFiles }) {
 function Thumbnail({ file }) {
     const url = useObjectUrl(file.blob);
     const media = mediaOf(file);
-    if (media?.kind === 'photo')
-        return html`<img src=${url} alt=${file.name} />`;
-    if (media?.kind === 'voice')
-        return html`<${VoicePlayer} url=${url} />`;
+    if (media?.kind === 'photo') return html`<img src=${url} alt=${file.name} />`;
+    if (media?.kind === 'voice') return html`<${VoicePlayer} url=${url} />`;
     return html`
         <${Icon} name=${media?.icon ?? 'FileText'} />
         <small class="name">${file.name}</small>
@@ -60,16 +64,22 @@ export function FileTray({ address }) {
     const { files, preparations, wantsOriginals, warnings } = useLive(trayOf(address));
     const change = (/** @type {Partial<Tray>} */ changes) => changeTray(address, () => changes);
     return html`
-        ${warnings.length > 0 && html`
+        ${
+            warnings.length > 0 &&
+            html`
             <div class="note warning" role="alert">
                 <p>${warnings.join(' ')}</p>
                 <${IconButton} icon="X" label=${texts.close} onClick=${() => change({ warnings: [] })} />
             </div>
-        `}
-        ${files.length + preparations > 0 && html`
+        `
+        }
+        ${
+            files.length + preparations > 0 &&
+            html`
             <div class="tray">
                 <ul aria-label=${texts.attachments}>
-                    ${files.map((file) => html`
+                    ${files.map(
+                        (file) => html`
                         <li key=${file} class=${mediaOf(file)?.kind === 'voice' ? 'recorded' : ''}>
                             <${Thumbnail} file=${file} />
                             <${IconButton}
@@ -78,10 +88,13 @@ export function FileTray({ address }) {
                                 onClick=${() => change({ files: files.filter((other) => other !== file) })}
                             />
                         </li>
-                    `)}
+                    `,
+                    )}
                     ${preparations > 0 && html`<li><${Spinner} /></li>`}
                 </ul>
-                ${files.some(({ original }) => original) && html`
+                ${
+                    files.some(({ original }) => original) &&
+                    html`
                     <label class="choice">
                         <input
                             type="checkbox"
@@ -90,8 +103,10 @@ export function FileTray({ address }) {
                         />
                         <span class="row-text">${texts.sendOriginals}<small>${texts.originalsHint}</small></span>
                     </label>
-                `}
+                `
+                }
             </div>
-        `}
+        `
+        }
     `;
 }

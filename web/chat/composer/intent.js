@@ -10,7 +10,9 @@ import { perAddress } from '../state/session.js';
 export const intentOf = perAddress(() => liveValue(/** @type {Intent | undefined} */ (undefined)));
 
 /** @param {Message} message */
-export const beginReply = (message) => intentOf(message.conversation).set({ kind: 'reply', message });
+export const beginReply = (message) =>
+    intentOf(message.conversation).set({ kind: 'reply', message });
 
 /** @param {Message} message */
-export const beginEdit = (message) => intentOf(message.conversation).set({ kind: 'edit', message, text: message.text });
+export const beginEdit = (message) =>
+    intentOf(message.conversation).set({ kind: 'edit', message, text: message.text });

@@ -13,12 +13,15 @@ const SUGGESTIONS_MAX = 6;
 
 /** @param {string} text @param {string} group @returns {Mention[]} */
 export function findMentions(text, group) {
-    const longestFirst = [...membersOf(group).get()].sort((one, other) => memberName(other).length - memberName(one).length);
+    const longestFirst = [...membersOf(group).get()].sort(
+        (one, other) => memberName(other).length - memberName(one).length,
+    );
     const mentions = [];
     let end = 0;
     for (const { index: start } of text.matchAll(/\B@/g)) {
         const rest = text.slice(start + 1);
-        const isNext = (/** @type {string} */ name) => rest.startsWith(name) && !/\w/.test(rest.charAt(name.length));
+        const isNext = (/** @type {string} */ name) =>
+            rest.startsWith(name) && !/\w/.test(rest.charAt(name.length));
         const member = longestFirst.find((one) => isNext(memberName(one)));
         if (!member || start < end) continue;
 
@@ -50,7 +53,8 @@ export function useMentions(group, beforeCaret, insert) {
         .slice(0, SUGGESTIONS_MAX);
     if (offered.length === 0) return undefined;
 
-    const choose = (/** @type {Member} */ member) => insert(`@${memberName(member)} `, typed.length);
+    const choose = (/** @type {Member} */ member) =>
+        insert(`@${memberName(member)} `, typed.length);
     const chooseActive = () => choose(offered[active] ?? offered[0]);
     return {
         attributes: { 'aria-controls': 'mentions', 'aria-activedescendant': `mention-${active}` },
@@ -63,7 +67,8 @@ export function useMentions(group, beforeCaret, insert) {
         },
         list: html`
             <div id="mentions" class="mentions" role="listbox" aria-label=${texts.members}>
-                ${offered.map((member, index) => html`
+                ${offered.map(
+                    (member, index) => html`
                     <div
                         id="mention-${index}"
                         class="row"
@@ -73,7 +78,8 @@ export function useMentions(group, beforeCaret, insert) {
                     >
                         <${Person} address=${member.address} name=${memberName(member)} detail="" />
                     </div>
-                `)}
+                `,
+                )}
             </div>
         `,
     };

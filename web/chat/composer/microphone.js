@@ -9,11 +9,14 @@ const WAV_HEADER_BYTES = 44;
 
 /** Returns 16-bit mono. @param {Blob} recorded */
 async function toWav(recorded) {
-    const sound = await new OfflineAudioContext(1, 1, WAV_RATE).decodeAudioData(await recorded.arrayBuffer());
+    const sound = await new OfflineAudioContext(1, 1, WAV_RATE).decodeAudioData(
+        await recorded.arrayBuffer(),
+    );
     const samples = sound.getChannelData(0);
     const bytes = new Uint8Array(WAV_HEADER_BYTES + samples.length * 2);
     const view = new DataView(bytes.buffer);
-    const pair = (/** @type {number} */ first, /** @type {number} */ second) => first + (second << 16);
+    const pair = (/** @type {number} */ first, /** @type {number} */ second) =>
+        first + (second << 16);
 
     const format = ['fmt ', 16, pair(1, 1), WAV_RATE, WAV_RATE * 2, pair(2, 16)];
     const header = ['RIFF', bytes.length - 8, 'WAVE', ...format, 'data', samples.length * 2];
@@ -22,19 +25,28 @@ async function toWav(recorded) {
         else view.setUint32(index * 4, field, true);
     });
     samples.forEach((sample, index) => {
-        view.setInt16(WAV_HEADER_BYTES + index * 2, Math.max(-1, Math.min(1, sample)) * 0x7fff, true);
+        view.setInt16(
+            WAV_HEADER_BYTES + index * 2,
+            Math.max(-1, Math.min(1, sample)) * 0x7fff,
+            true,
+        );
     });
     return new Blob([bytes], { type: 'audio/wav' });
 }
 
 /** @param {Blob} recorded @param {boolean} isAac @returns {Promise<LocalFile>} */
 async function voiceMessage(recorded, isAac) {
-    if (isAac) return { name: 'voice-message.m4a', blob: recorded.slice(0, recorded.size, 'audio/mp4') };
+    if (isAac)
+        return { name: 'voice-message.m4a', blob: recorded.slice(0, recorded.size, 'audio/mp4') };
     try {
         return { name: 'voice-message.wav', blob: await toWav(recorded) };
     } catch {
         // A format that only some can play is better than a lost recording.
-        const extension = recorded.type.includes('ogg') ? 'ogg' : recorded.type.includes('mp4') ? 'm4a' : 'weba';
+        const extension = recorded.type.includes('ogg')
+            ? 'ogg'
+            : recorded.type.includes('mp4')
+              ? 'm4a'
+              : 'weba';
         return { name: `voice-message.${extension}`, blob: recorded };
     }
 }

@@ -23,7 +23,7 @@ export const hasMetadata = async (file) => METADATA.test(await file.text());
 async function animatedWebpWithoutMetadata(file) {
     const bytes = new Uint8Array(await file.arrayBuffer());
     const view = new DataView(bytes.buffer);
-    for (let start = 12; start + 8 < bytes.length; ) {
+    for (let start = 12; start + 8 < bytes.length;) {
         const name = String.fromCharCode(...bytes.subarray(start, start + 4));
         const size = view.getUint32(start + 4, true);
         // These two flags announce the chunks.
@@ -46,14 +46,21 @@ function isTransparent(context) {
 /** @param {HTMLImageElement} image @param {File} file */
 async function redraw(image, file) {
     const scale = Math.min(1, Math.sqrt(PIXELS_MAX / (image.width * image.height)));
-    const [width, height] = [image.width, image.height].map((side) => Math.max(1, Math.round(side * scale)));
+    const [width, height] = [image.width, image.height].map((side) =>
+        Math.max(1, Math.round(side * scale)),
+    );
     const context = newCanvas(width, height);
     context.drawImage(image, 0, 0, width, height);
 
     const isPng = file.type !== 'image/jpeg' && isTransparent(context);
     const blob = await encodePicture(context, isPng ? 'image/png' : 'image/jpeg');
     const keepsName = blob.type === file.type && PHOTO.test(file.name);
-    return { name: keepsName ? file.name : file.name.replace(PHOTO, '') + (isPng ? '.png' : '.jpg'), blob, width, height };
+    return {
+        name: keepsName ? file.name : file.name.replace(PHOTO, '') + (isPng ? '.png' : '.jpg'),
+        blob,
+        width,
+        height,
+    };
 }
 
 /** Fails if the browser cannot draw the photo. @param {File} file @returns {Promise<Chosen>} */
@@ -66,7 +73,8 @@ export async function preparePhoto(file) {
     const isShownEverywhere = /\.(gif|jpe?g|png|webp)$/i.test(file.name);
 
     if (header.startsWith('GIF8')) return original;
-    if (isAnimated && header.startsWith('RIFF')) return { ...original, blob: await animatedWebpWithoutMetadata(file) };
+    if (isAnimated && header.startsWith('RIFF'))
+        return { ...original, blob: await animatedWebpWithoutMetadata(file) };
     if ((isAnimated || isSmall) && isShownEverywhere && !(await hasMetadata(file))) return original;
     return { ...(await redraw(image, file)), original };
 }

@@ -25,7 +25,12 @@ export function TextField({ address, text, placeholder, field, keys, onChange })
     function insert(addition, replacedLength = 0) {
         const input = field.current;
         if (!input) return;
-        input.setRangeText(addition, input.selectionStart - replacedLength, input.selectionEnd, 'end');
+        input.setRangeText(
+            addition,
+            input.selectionStart - replacedLength,
+            input.selectionEnd,
+            'end',
+        );
         input.focus();
         onChange(input.value);
     }

@@ -33,7 +33,10 @@ function useSubtitle({ address, isGroup, left }) {
     if (isGroup) {
         const others = members.filter((member) => !isSelf(member));
         if (left || others.length === 0) return texts.group;
-        return [...others.slice(0, NAMES_MAX).map(memberName), others.length > NAMES_MAX ? '…' : texts.you].join(', ');
+        return [
+            ...others.slice(0, NAMES_MAX).map(memberName),
+            others.length > NAMES_MAX ? '…' : texts.you,
+        ].join(', ');
     }
     // A stranger can take any name, so the address is shown with it.
     if (!contact) return address;
@@ -54,7 +57,12 @@ export function ChatHeader({ summary }) {
             { icon: 'Info', label: infoLabel, run: showInfo },
             encryptionItem(address),
             ...chatActions(summary),
-            mayBlock && { icon: 'Ban', label: texts.block, isDanger: true, run: () => confirmBlock(address) },
+            mayBlock && {
+                icon: 'Ban',
+                label: texts.block,
+                isDanger: true,
+                run: () => confirmBlock(address),
+            },
         ]);
     }
 

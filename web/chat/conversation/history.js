@@ -25,7 +25,8 @@ const moveFocus = arrowKeys('[aria-haspopup]');
 /** @param {Timeline} timeline @param {Message} reply */
 async function findOriginal(timeline, reply) {
     for (let page = 0; page < ORIGINAL_PAGES_MAX; page++) {
-        const key = timeline.get().messages.find((message) => message.key === reply.key)?.replyTo?.key;
+        const key = timeline.get().messages.find((message) => message.key === reply.key)
+            ?.replyTo?.key;
         if (key) return key;
         await timeline.loadOlder();
     }
@@ -40,7 +41,10 @@ async function findOriginal(timeline, reply) {
 function usePermitted(timeline, left) {
     const state = useLive(timeline);
     const unsent = () => state.messages.filter(({ ids }) => !ids.stanza);
-    return useMemo(() => (left && state.error ? { ...state, messages: unsent(), hasOlder: false } : state), [state, left]);
+    return useMemo(
+        () => (left && state.error ? { ...state, messages: unsent(), hasOlder: false } : state),
+        [state, left],
+    );
 }
 
 /**
@@ -54,15 +58,24 @@ function usePermitted(timeline, left) {
 export function MessageHistory({ summary, timeline, scroller, around, onShowNewest }) {
     const redraw = useRedraw();
     const permitted = usePermitted(timeline, summary.left);
-    const { state, firstUnread } = useFirstUnread(timeline, permitted, around || summary.markedUnread ? 0 : summary.unread);
+    const { state, firstUnread } = useFirstUnread(
+        timeline,
+        permitted,
+        around || summary.markedUnread ? 0 : summary.unread,
+    );
     useMemo(() => firstUnread.key && scroller.goTo(firstUnread.key, false), [firstUnread.key]);
-    useMemo(() => around && scroller.goTo(nearestKey(state.messages, around), true), [state.isLoading]);
+    useMemo(
+        () => around && scroller.goTo(nearestKey(state.messages, around), true),
+        [state.isLoading],
+    );
     const paging = usePaging(timeline, state, scroller);
     useReadMarker(summary, state, scroller.isAtEnd);
 
     const onShowOriginal = useMemo(
         () => (/** @type {Message} */ reply) => {
-            attempt(findOriginal(timeline, reply).then((key) => scroller.goTo(key, true))).then(redraw);
+            attempt(findOriginal(timeline, reply).then((key) => scroller.goTo(key, true))).then(
+                redraw,
+            );
         },
         [],
     );
@@ -86,19 +99,26 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
                     ${state.hasOlder && html`<${Edge} ...${paging} />`}
                     <${HistoryNotice} state=${state} left=${summary.left} />
                     ${rows(state.messages, paging, firstUnread, shared)}
-                    ${members.length === 1 && !summary.left && html`
+                    ${
+                        members.length === 1 &&
+                        !summary.left &&
+                        html`
                         <div class="first-steps"><${WaysToAdd} group=${address} /></div>
-                    `}
+                    `
+                    }
                     ${state.hasNewer && html`<${Edge} ...${paging} />`}
                 </div>
             </div>
             ${paging.day && html`<p class="day floating" aria-hidden="true">${paging.day}</p>`}
-            ${!scroller.isAtEnd && html`
+            ${
+                !scroller.isAtEnd &&
+                html`
                 <div class="to-newest">
                     ${summary.unread > 0 && html`<${UnreadBadge} count=${summary.unread} />`}
                     <${IconButton} icon="ChevronDown" label=${texts.toNewest} onClick=${onShowNewest} />
                 </div>
-            `}
+            `
+            }
         </div>
     `;
 }
@@ -106,7 +126,10 @@ export function MessageHistory({ summary, timeline, scroller, around, onShowNewe
 /** A search can also find an edit, which has no row of its own. @param {readonly Message[]} messages @param {Message} found */
 function nearestKey(messages, found) {
     const earlier = messages.filter(({ time }) => time <= found.time).reverse();
-    const match = messages.find(({ key }) => key === found.key) ?? earlier.find(({ text }) => text === found.text) ?? earlier[0];
+    const match =
+        messages.find(({ key }) => key === found.key) ??
+        earlier.find(({ text }) => text === found.text) ??
+        earlier[0];
     return match?.key ?? found.key;
 }
 
@@ -123,7 +146,9 @@ function Edge({ hasFailed, retry }) {
 function HistoryNotice({ state: { isLoading, error, messages }, left }) {
     const isOffline = useLive(client().status).state === 'offline';
     if (isLoading)
-        return isOffline ? html`<${Placeholder} icon="WifiOff" text=${texts.historyOffline} />` : html`<${Spinner} />`;
+        return isOffline
+            ? html`<${Placeholder} icon="WifiOff" text=${texts.historyOffline} />`
+            : html`<${Spinner} />`;
     if (error)
         return html`<${Placeholder} icon="Info" text=${left ? texts.membersOnly : texts.noHistory} />`;
     return (

@@ -27,7 +27,8 @@ export function usePaging(timeline, state, scroller) {
     function followPosition() {
         const near = scroller.nearEdges();
         if (near.top && start === 0 && state.hasOlder) load(timeline.loadOlder);
-        else if (near.bottom && end === state.messages.length && state.hasNewer) load(timeline.loadNewer);
+        else if (near.bottom && end === state.messages.length && state.hasNewer)
+            load(timeline.loadNewer);
 
         const topmost = state.messages.slice(start, end).find(({ key }) => key === scroller.topKey);
         setDay(topmost ? dayName(topmost.time) : '');

@@ -36,7 +36,11 @@ function useMembers({ address, isGroup, left }) {
         load();
         /** @param {string} changed The group, or a person whose name may be new. */
         const reload = (changed) => {
-            const matters = changed === address || membersOf(address).get().some((member) => member.address === changed);
+            const matters =
+                changed === address ||
+                membersOf(address)
+                    .get()
+                    .some((member) => member.address === changed);
             if (matters) timer ||= setTimeout(load, MEMBERS_BURST_MS);
         };
         const stops = [client().groups.onMembers(reload), client().people.onProfile(reload)];
@@ -54,7 +58,8 @@ function useFocusWhileOpen() {
     useLayoutEffect(() => {
         if (!element.current?.contains(document.activeElement)) element.current?.focus();
         return () => {
-            if (!route.get().address && opener instanceof HTMLButtonElement) opener.focus({ preventScroll: true });
+            if (!route.get().address && opener instanceof HTMLButtonElement)
+                opener.focus({ preventScroll: true });
         };
     }, []);
     return element;
@@ -97,7 +102,8 @@ export function ChatPane({ summary, around }) {
 /** @param {{summary: ConversationSummary, obstacle: NonNullable<ReturnType<typeof obstacleIn>>}} props */
 function ReadOnly({ summary: { address, mayRejoin }, obstacle }) {
     /** @param {string} label @param {(address: string) => Promise<void>} run */
-    const remedy = (label, run) => html`<button class="button" onClick=${() => attempt(run(address))}>${label}</button>`;
+    const remedy = (label, run) =>
+        html`<button class="button" onClick=${() => attempt(run(address))}>${label}</button>`;
     return html`
         <div class="read-only">
             <p role="status">${texts[obstacle]}</p>

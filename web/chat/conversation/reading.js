@@ -56,7 +56,11 @@ export function useFirstUnread(timeline, state, unread) {
  * @param {TimelineState} state
  * @param {boolean} isAtEnd
  */
-export function useReadMarker({ address, markedUnread }, { messages, isLoading, hasNewer }, isAtEnd) {
+export function useReadMarker(
+    { address, markedUnread },
+    { messages, isLoading, hasNewer },
+    isAtEnd,
+) {
     const conversation = client().conversation(address);
     const isOpening = useRef(true);
     const markedVersion = useRef('');
@@ -92,7 +96,8 @@ export function Announcer({ address }) {
 
     /** @param {Message} message */
     function announce(message) {
-        if (message.conversation === address) setText(`${authorOf(message).name}: ${previewOf(message).text}`);
+        if (message.conversation === address)
+            setText(`${authorOf(message).name}: ${previewOf(message).text}`);
     }
 
     useLayoutEffect(() => client().onMessage(announce), [address]);

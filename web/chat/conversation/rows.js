@@ -25,15 +25,21 @@ const ROW_RATIO_MIN = 1.2;
 /** @param {Message | undefined} previous @param {Message} message */
 function isSameRun(previous, { isOwn, nickname, sender, time }) {
     if (!previous || previous.event || startOfDay(previous.time) !== startOfDay(time)) return false;
-    const isSameAuthor = previous.isOwn === isOwn && (isOwn || (previous.nickname === nickname && previous.sender === sender));
+    const isSameAuthor =
+        previous.isOwn === isOwn &&
+        (isOwn || (previous.nickname === nickname && previous.sender === sender));
     return isSameAuthor && time - previous.time < RUN_MS;
 }
 
 /** Whether it is only a photo. @param {Message | undefined} message */
 function isTile(message) {
-    if (!message?.file || message.text || message.replyTo || message.error || message.isForwarded) return false;
+    if (!message?.file || message.text || message.replyTo || message.error || message.isForwarded)
+        return false;
     const { file } = message;
-    return filesOf(message).length === 1 && (file.url ? isOwnPhoto(file) : mediaOf(file)?.kind === 'photo');
+    return (
+        filesOf(message).length === 1 &&
+        (file.url ? isOwnPhoto(file) : mediaOf(file)?.kind === 'photo')
+    );
 }
 
 /** @param {Message[]} tiles */
@@ -56,10 +62,16 @@ function albumRows(tiles) {
 function captionIn(message, next) {
     if (!next || (next.error && !message.error)) return undefined;
     // The bubble's lock must apply to both.
-    if (!message.retracted && Boolean(next.encryption) !== Boolean(message.encryption)) return undefined;
+    if (!message.retracted && Boolean(next.encryption) !== Boolean(message.encryption))
+        return undefined;
     // A retraction erases the link to the file, but the user has deleted one bubble, and expects one notice.
-    const wasCaption = message.retracted && next.retracted?.by === message.retracted.by && next.time - message.time < CAPTION_MS;
-    return next.captionOf === message.key || (wasCaption && isSameRun(message, next)) ? next : undefined;
+    const wasCaption =
+        message.retracted &&
+        next.retracted?.by === message.retracted.by &&
+        next.time - message.time < CAPTION_MS;
+    return next.captionOf === message.key || (wasCaption && isSameRun(message, next))
+        ? next
+        : undefined;
 }
 
 /**
@@ -71,15 +83,24 @@ function captionIn(message, next) {
 export function rows(messages, { start, end }, firstUnread, shared) {
     const continuesAlbum = (/** @type {number} */ index) => {
         const [previous, message] = [messages[index - 1], messages[index]];
-        return isTile(message) && isTile(previous) && isSameRun(previous, message) && message.key !== firstUnread.key;
+        return (
+            isTile(message) &&
+            isTile(previous) &&
+            isSameRun(previous, message) &&
+            message.key !== firstUnread.key
+        );
     };
     let first = start;
     while (first > start - ALBUM_OVERHANG_MAX && continuesAlbum(first)) first--;
 
-    const tabStop = messages.slice(first, end).filter(({ retracted, event }) => !retracted && !event).at(-1);
+    const tabStop = messages
+        .slice(first, end)
+        .filter(({ retracted, event }) => !retracted && !event)
+        .at(-1);
     /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] */
     function bubble(message, isFirst, caption) {
-        const original = message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key);
+        const original =
+            message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key);
         return html`
             <${Bubble}
                 key=${message.key}
@@ -103,7 +124,8 @@ export function rows(messages, { start, end }, firstUnread, shared) {
             views.push(html`<h3 key="day ${key}" class="day">${dayName(time)}</h3>`);
         }
         const isFirstUnread = key === firstUnread.key || caption?.key === firstUnread.key;
-        if (isFirstUnread) views.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
+        if (isFirstUnread)
+            views.push(html`<h3 key="unread" class="unread-line">${firstUnread.label}</h3>`);
 
         const isFirst = isFirstUnread || !isSameRun(previous, message);
         if (message.event) {

@@ -39,7 +39,10 @@ export class Scroller {
         const key = this.#target?.key ?? (this.isAtEnd ? undefined : this.#anchor?.key);
         const index = key ? messages.findIndex((message) => message.key === key) : -1;
         const lastStart = messages.length - WINDOW_MESSAGES;
-        const start = Math.max(0, index < 0 ? lastStart : Math.min(index - MESSAGES_ABOVE, lastStart));
+        const start = Math.max(
+            0,
+            index < 0 ? lastStart : Math.min(index - MESSAGES_ABOVE, lastStart),
+        );
         const end = Math.min(messages.length, start + WINDOW_MESSAGES);
         this.#hasNewest = end === messages.length && !hasNewer;
         return { start, end };
@@ -68,7 +71,8 @@ export class Scroller {
         if (target) {
             this.isAtEnd = false;
             view.scrollTop = target.offsetTop - view.clientHeight / 3;
-            if (this.#target?.isHighlighted) target.animate({ background: ['var(--highlight)', 'transparent'] }, 3000);
+            if (this.#target?.isHighlighted)
+                target.animate({ background: ['var(--highlight)', 'transparent'] }, 3000);
         } else if (this.isAtEnd) {
             view.scrollTop = view.scrollHeight;
         } else if (anchor && this.#anchor) {
@@ -86,15 +90,22 @@ export class Scroller {
 
     nearEdges() {
         const { scrollTop = 0, scrollHeight = 0, clientHeight = 0 } = this.element.current ?? {};
-        return { top: scrollTop < EDGE_PIXELS, bottom: scrollHeight - scrollTop - clientHeight < EDGE_PIXELS };
+        return {
+            top: scrollTop < EDGE_PIXELS,
+            bottom: scrollHeight - scrollTop - clientHeight < EDGE_PIXELS,
+        };
     }
 
     /** @param {string} [key] */
     #rowOf(key) {
-        return key ? this.#rows().find(({ dataset }) => dataset.key === key || dataset.caption === key) : undefined;
+        return key
+            ? this.#rows().find(({ dataset }) => dataset.key === key || dataset.caption === key)
+            : undefined;
     }
 
     #rows() {
-        return /** @type {HTMLElement[]} */ ([...(this.element.current?.querySelectorAll('[data-key]') ?? [])]);
+        return /** @type {HTMLElement[]} */ ([
+            ...(this.element.current?.querySelectorAll('[data-key]') ?? []),
+        ]);
     }
 }

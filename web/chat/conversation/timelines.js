@@ -27,7 +27,10 @@ export function newestTimeline(address) {
 
 /** @param {string} address @param {Message} [around] */
 export function useTimeline(address, around) {
-    const open = () => (around ? client().conversation(address).timeline({ around, events: true }) : newestTimeline(address));
+    const open = () =>
+        around
+            ? client().conversation(address).timeline({ around, events: true })
+            : newestTimeline(address);
     const timeline = useMemo(open, [address, around]);
     useLayoutEffect(
         () => () => {

@@ -59,10 +59,14 @@ export const chatName = (address) => nameOf(address, summaryOf(address).name);
  */
 export function othersEncrypt(address, messages) {
     const { latest } = summaryOf(address);
-    const written = [...messages, ...(latest ? [latest] : [])].filter(({ event, retracted }) => !event && !retracted);
+    const written = [...messages, ...(latest ? [latest] : [])].filter(
+        ({ event, retracted }) => !event && !retracted,
+    );
     const newest = new Map(written.map((message) => [message.isOwn || message.nickname, message]));
     // The stored list can have a preview that an earlier visit has decrypted.
-    return [...newest.values()].some((message) => message.unsupported === 'encrypted' || message.encryption);
+    return [...newest.values()].some(
+        (message) => message.unsupported === 'encrypted' || message.encryption,
+    );
 }
 
 /** @param {string} address @param {readonly Message[]} messages */
@@ -95,7 +99,8 @@ export async function mayRetry({ conversation, error }) {
 /** The options for `setReactions`, unless the user declines. @param {Message} message */
 export async function reactionOptions(message) {
     const allowed = allowedIn(message.conversation);
-    if (!isEncrypted(message.conversation) && !wouldFallBack(message.conversation, [message])) return {};
+    if (!isEncrypted(message.conversation) && !wouldFallBack(message.conversation, [message]))
+        return {};
     allowed.reactions ||= await askUnencrypted(texts.reactionsUnencrypted);
     return allowed.reactions ? { mayBeUnencrypted: true } : undefined;
 }
@@ -103,9 +108,12 @@ export async function reactionOptions(message) {
 /** The options for `forward`, unless the user declines. @param {Message} message @param {string} address */
 export async function forwardOptions(message, address) {
     const { loaded } = encryption.get();
-    if (isEncrypted(address) && client().status.get().state === 'online') await loaded?.checkKeys(address);
+    if (isEncrypted(address) && client().status.get().state === 'online')
+        await loaded?.checkKeys(address);
     if (!(await (askBeforeSending(address, []) ?? true))) return undefined;
     if (!message.encryption || isEncrypted(address)) return {};
-    const isAllowed = await askUnencrypted(fill(texts.forwardUnencrypted, { name: chatName(address) }));
+    const isAllowed = await askUnencrypted(
+        fill(texts.forwardUnencrypted, { name: chatName(address) }),
+    );
     return isAllowed ? { mayBeUnencrypted: true } : undefined;
 }

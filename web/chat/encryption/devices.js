@@ -19,7 +19,12 @@ import { encryptionOf, isEncrypted, useEncryption } from './state.js';
 /** In a larger group, a person's devices load on request. */
 const OPEN_PEOPLE_MAX = 4;
 /** @type {Record<Trust, keyof typeof texts>} */
-const TRUST_LABELS = { trusted: 'keyTrusted', verified: 'keyVerified', distrusted: 'keyDistrusted', changed: 'keyChanged' };
+const TRUST_LABELS = {
+    trusted: 'keyTrusted',
+    verified: 'keyVerified',
+    distrusted: 'keyDistrusted',
+    changed: 'keyChanged',
+};
 
 /** @param {string} [chat] Without it, the dialog has the user's own devices. @param {string} [person] Only this one's. */
 export const showEncryption = (chat, person) =>
@@ -37,9 +42,11 @@ function Overview({ chat, only }) {
             <small>${texts.newBrowserHint}</small>
             <small>${texts.compareHint}</small>
         </div>
-        ${people.map((person) => html`
+        ${people.map(
+            (person) => html`
             <${PersonDevices} key=${person} chat=${chat} person=${person} startsOpen=${people.length <= OPEN_PEOPLE_MAX} />
-        `)}
+        `,
+        )}
         <div class="section">
             <${ActionRow} icon="KeyRound" label=${texts.removeOldKeys} href=${accountUrl()} target="_blank" />
             ${chat && encryptionOf(chat) && html`<${Switch} chat=${chat} />`}
@@ -50,7 +57,8 @@ function Overview({ chat, only }) {
 /** @param {{chat: string}} props */
 function Switch({ chat }) {
     const turnOn = () => attempt(keys().setEncrypted(chat, true));
-    const turnOff = () => confirmAction(texts.turnOff, texts.turnOffHint, () => keys().setEncrypted(chat, false));
+    const turnOff = () =>
+        confirmAction(texts.turnOff, texts.turnOffHint, () => keys().setEncrypted(chat, false));
     if (isEncrypted(chat))
         return html`<${ActionRow} icon="Ban" label=${texts.turnOff} isDanger onClick=${turnOff} />`;
     return html`<${ActionRow} icon="Lock" label=${texts.turnOn} onClick=${turnOn} />`;
@@ -73,7 +81,10 @@ function PersonDevices({ chat, person, startsOpen }) {
 function DeviceList({ chat, person, name }) {
     const [choices, setChoices] = useState(0);
     const { state } = useLive(client().status);
-    const { value: devices, error } = useLoaded(() => keys().devices(person), [choices, state, useLive(keys().device)?.id]);
+    const { value: devices, error } = useLoaded(
+        () => keys().devices(person),
+        [choices, state, useLive(keys().device)?.id],
+    );
 
     /** @param {Device} device @param {Exclude<Trust, 'changed'>} trust */
     async function choose(device, trust) {
@@ -82,12 +93,9 @@ function DeviceList({ chat, person, name }) {
         if (chat && isEncrypted(chat)) await checkKeys(chat);
     }
 
-    if (error)
-        return html`<p class="problem" role="alert">${explain(error)}</p>`;
-    if (!devices)
-        return html`<${Spinner} />`;
-    if (devices.length === 0)
-        return html`<p>${texts.noKeys}</p>`;
+    if (error) return html`<p class="problem" role="alert">${explain(error)}</p>`;
+    if (!devices) return html`<${Spinner} />`;
+    if (devices.length === 0) return html`<p>${texts.noKeys}</p>`;
     return html`
         <ul aria-label=${name}>
             ${devices.map((device) => html`<${DeviceRow} key=${device.id} device=${device} onChoose=${choose} />`)}
@@ -100,7 +108,8 @@ function DeviceRow({ device, onChoose }) {
     const { fingerprint, trust, isThisDevice } = device;
     const isRefused = trust === 'distrusted' || trust === 'changed';
     /** @param {string} label @param {Exclude<Trust, 'changed'>} choice */
-    const button = (label, choice) => html`<button class="link" onClick=${() => onChoose(device, choice)}>${label}</button>`;
+    const button = (label, choice) =>
+        html`<button class="link" onClick=${() => onChoose(device, choice)}>${label}</button>`;
     return html`
         <li>
             <code>${fingerprint}</code>
@@ -108,11 +117,14 @@ function DeviceRow({ device, onChoose }) {
                 <span class=${classes('chip', { warning: isRefused })}>
                     ${isThisDevice ? texts.thisBrowser : texts[TRUST_LABELS[trust]]}
                 </span>
-                ${!isThisDevice && html`
+                ${
+                    !isThisDevice &&
+                    html`
                     ${trust !== 'verified' && button(texts.verifyKey, 'verified')}
                     ${trust === 'distrusted' && button(texts.trustKey, 'trusted')}
                     ${!isRefused && button(texts.distrustKey, 'distrusted')}
-                `}
+                `
+                }
             </div>
         </li>
     `;

@@ -5,7 +5,12 @@ import { html, useLayoutEffect, useState } from '../vendor/preact.js';
 import { encryption } from './state.js';
 
 /** By link. A bubble, a quotation and the viewer share a copy, which is freed with the last of them. */
-const copyOf = perAddress(() => /** @type {{users: number, url?: Promise<string>, loading?: AbortController}} */ ({ users: 0 }));
+const copyOf = perAddress(
+    () =>
+        /** @type {{users: number, url?: Promise<string>, loading?: AbortController}} */ ({
+            users: 0,
+        }),
+);
 
 /** @param {string | undefined} url */
 export const isEncryptedUrl = (url) => /^aesgcm:/i.test(url ?? '');
@@ -21,7 +26,9 @@ export async function decryptedFile(link, signal) {
 function borrow(link) {
     const copy = copyOf(link);
     const loading = (copy.loading ??= new AbortController());
-    const url = (copy.url ??= decryptedFile(link, loading.signal).then((blob) => URL.createObjectURL(blob)));
+    const url = (copy.url ??= decryptedFile(link, loading.signal).then((blob) =>
+        URL.createObjectURL(blob),
+    ));
     copy.users++;
 
     function release() {
@@ -44,7 +51,10 @@ export function useSource(link, onError) {
         if (!link || !isEncryptedUrl(link)) return;
         let isCurrent = true;
         const { url, release } = borrow(link);
-        url.then((loaded) => isCurrent && setCopy({ link, url: loaded }), () => isCurrent && onError?.());
+        url.then(
+            (loaded) => isCurrent && setCopy({ link, url: loaded }),
+            () => isCurrent && onError?.(),
+        );
         return () => {
             isCurrent = false;
             setCopy({});

@@ -30,13 +30,18 @@ export async function checkKeys(address) {
 /** @param {string} address */
 function needsDecision(address) {
     const { people, isImpossible } = gapOf(address).get();
-    return Boolean(isImpossible) || people.some((person) => !encryptionOf(address)?.leftOut.includes(person));
+    return (
+        Boolean(isImpossible) ||
+        people.some((person) => !encryptionOf(address)?.leftOut.includes(person))
+    );
 }
 
 /** @param {string} address */
 function describe(address) {
     const { people, isImpossible } = gapOf(address).get();
-    const names = new Intl.ListFormat(LOCALE).format(people.map((person) => nameIn(address, person)));
+    const names = new Intl.ListFormat(LOCALE).format(
+        people.map((person) => nameIn(address, person)),
+    );
     return isImpossible ? texts.cannotEncrypt : fill(texts.withoutKeys, { names });
 }
 
@@ -44,8 +49,12 @@ function describe(address) {
 export function MissingKeys({ address }) {
     const { people } = useLive(gapOf(address));
     const { state } = useLive(client().status);
-    const members = useLive(membersOf(address)).map((member) => member.address).join();
-    const failures = useLive(client().unsent).filter(({ conversation, error }) => conversation === address && error).length;
+    const members = useLive(membersOf(address))
+        .map((member) => member.address)
+        .join();
+    const failures = useLive(client().unsent).filter(
+        ({ conversation, error }) => conversation === address && error,
+    ).length;
     // Somebody who has written probably has keys by now.
     const latest = people.length > 0 && summaryOf(address).latest?.key;
     useLayoutEffect(() => {
@@ -74,9 +83,12 @@ function Decision({ address, mayTurnOff, agree, close }) {
         return html`
             <${Form} action=${texts.sendToOthers} onCancel=${close} onSubmit=${leaveOut}>
                 ${explanation}
-                ${mayTurnOff && html`
+                ${
+                    mayTurnOff &&
+                    html`
                     <p><button type="button" class="link" onClick=${() => attempt(turnOff())}>${texts.turnOffAndSend}</button></p>
-                `}
+                `
+                }
             <//>
         `;
     }
@@ -88,5 +100,9 @@ function Decision({ address, mayTurnOff, agree, close }) {
 /** The user's answer, if one is needed. @param {string} address @param {boolean} mayTurnOff */
 export function askAboutMissingKeys(address, mayTurnOff) {
     if (!needsDecision(address)) return undefined;
-    return ask(texts.missingKeys, (answers) => html`<${Decision} address=${address} mayTurnOff=${mayTurnOff} ...${answers} />`);
+    return ask(
+        texts.missingKeys,
+        (answers) =>
+            html`<${Decision} address=${address} mayTurnOff=${mayTurnOff} ...${answers} />`,
+    );
 }

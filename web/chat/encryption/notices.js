@@ -21,7 +21,9 @@ export function DeviceNotices({ address }) {
     const { person, type } = notice;
     const isChanged = type === 'changed-key';
     const own = isChanged ? texts.ownChangedKey : texts.ownNewDevice;
-    const others = fill(isChanged ? texts.changedKey : texts.newDevice, { name: nameIn(address, person) });
+    const others = fill(isChanged ? texts.changedKey : texts.newDevice, {
+        name: nameIn(address, person),
+    });
     return html`
         <div class=${classes('note', { warning: isChanged })} role="status">
             <p>${person === client().address ? own : others}</p>

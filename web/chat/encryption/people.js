@@ -15,13 +15,21 @@ export function keys() {
 /** The user is the last. @param {string} chat */
 export function peopleIn(chat) {
     const own = client().address;
-    const members = () => membersOf(chat).get().flatMap(({ address }) => address ?? []);
-    return [...(summaryOf(chat).isGroup ? members() : [chat]).filter((address) => address !== own), own];
+    const members = () =>
+        membersOf(chat)
+            .get()
+            .flatMap(({ address }) => address ?? []);
+    return [
+        ...(summaryOf(chat).isGroup ? members() : [chat]).filter((address) => address !== own),
+        own,
+    ];
 }
 
 /** @param {string} chat @param {string} person */
 export function nameIn(chat, person) {
     if (person === chat) return chatName(chat);
-    const member = membersOf(chat).get().find(({ address }) => address === person);
+    const member = membersOf(chat)
+        .get()
+        .find(({ address }) => address === person);
     return member ? memberName(member) : nameOf(person);
 }

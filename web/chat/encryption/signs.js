@@ -13,21 +13,33 @@ import { encryptedChats, encryption, encryptionOf, isEncrypted, useEncryption } 
 /** Why this browser cannot read a message, and what helps. @param {Message} message */
 export function whyUnreadable(message) {
     const { obstacle } = encryption.get();
-    if (obstacle === 'off') return serverSettings.omemo ? texts.unreadableClassic : texts.unreadableOff;
-    if (obstacle) return obstacle === 'untrusted' ? texts.unreadableUntrusted : texts.unreadableUnavailable;
+    if (obstacle === 'off')
+        return serverSettings.omemo ? texts.unreadableClassic : texts.unreadableOff;
+    if (obstacle)
+        return obstacle === 'untrusted' ? texts.unreadableUntrusted : texts.unreadableUnavailable;
     if (!message.encryption) return texts.unreadable;
-    return message.encryption.problem === 'failed' ? texts.unreadableFailed : texts.unreadableEarlier;
+    return message.encryption.problem === 'failed'
+        ? texts.unreadableFailed
+        : texts.unreadableEarlier;
 }
 
 /** @param {{message: Message}} props */
 export function MessageLock({ message }) {
-    if (!message.encryption || message.encryption.problem || message.unsupported || message.retracted) return null;
+    if (
+        !message.encryption ||
+        message.encryption.problem ||
+        message.unsupported ||
+        message.retracted
+    )
+        return null;
     return html`<${Icon} name="Lock" label=${texts.endToEnd} />`;
 }
 
 /** @param {{parts: (Message | undefined)[]}} props A message and its caption. */
 export function UntrustedWarning({ parts }) {
-    const isUntrusted = parts.some((part) => part?.encryption?.problem === 'untrusted' && !part.retracted);
+    const isUntrusted = parts.some(
+        (part) => part?.encryption?.problem === 'untrusted' && !part.retracted,
+    );
     return isUntrusted && html`<p class="failure">${texts.untrustedMessage}</p>`;
 }
 
@@ -35,7 +47,10 @@ export function UntrustedWarning({ parts }) {
 export function LockButton({ address }) {
     const { loaded } = useEncryption();
     const show = () => loaded?.showEncryption(address);
-    return isEncrypted(address) && html`<${IconButton} icon="Lock" look="lock" label=${texts.endToEnd} onClick=${show} />`;
+    return (
+        isEncrypted(address) &&
+        html`<${IconButton} icon="Lock" look="lock" label=${texts.endToEnd} onClick=${show} />`
+    );
 }
 
 /** What the user should know before writing. @param {{address: string, messages: readonly Message[]}} props */
@@ -55,7 +70,14 @@ export function ComposerNotes({ address, messages }) {
 export function encryptionItem(address) {
     const { loaded, obstacle } = encryption.get();
     const { isPublic = false, left = false } = address ? summaryOf(address) : {};
-    if (!loaded || obstacle || left || address?.includes('/') || (address && isPublic && !isEncrypted(address))) return false;
+    if (
+        !loaded ||
+        obstacle ||
+        left ||
+        address?.includes('/') ||
+        (address && isPublic && !isEncrypted(address))
+    )
+        return false;
     return { icon: 'Lock', label: texts.encryption, run: () => loaded.showEncryption(address) };
 }
 
@@ -68,8 +90,7 @@ export function SearchNote({ address }) {
 
 /** The administrators have only the encrypted form. @param {{message: Message}} props */
 export function ReportChoice({ message }) {
-    if (message.unsupported === 'encrypted')
-        return html`<small>${texts.reportUnreadable}</small>`;
+    if (message.unsupported === 'encrypted') return html`<small>${texts.reportUnreadable}</small>`;
     if (!message.encryption) return null;
     return html`
         <label class="choice">

@@ -28,7 +28,8 @@ async function load(isTrusted) {
     if (isOff && !hasKeys) return { obstacle: 'off' };
     if (!isTrusted) return { obstacle: 'untrusted' };
     // Without the server's settings, only a browser that has keys knows that the host allows them.
-    if (!(serverSettings.encryption || hasKeys) || !globalThis.WebAssembly || !crypto.subtle) return { obstacle: 'unavailable' };
+    if (!(serverSettings.encryption || hasKeys) || !globalThis.WebAssembly || !crypto.subtle)
+        return { obstacle: 'unavailable' };
     try {
         const loaded = await import('./index.js');
         return { loaded, omemo: loaded.omemo({ isOff }), obstacle: isOff ? 'off' : undefined };
@@ -64,7 +65,8 @@ function rememberChats(chats) {
 }
 
 /** Whether the chat was encrypted when this browser's keys were last open. @param {string} address */
-export const wasEncrypted = (address) => Boolean(localStorage.getItem(ENCRYPTED_CHATS)?.split(' ').includes(address));
+export const wasEncrypted = (address) =>
+    Boolean(localStorage.getItem(ENCRYPTED_CHATS)?.split(' ').includes(address));
 
 export function forgetEncryption() {
     localStorage.removeItem(HAS_KEYS);
@@ -82,7 +84,10 @@ export function mayLoseMessages() {
 }
 
 /** @param {string} address */
-export const encryptionOf = (address) => encryptedChats().get().find((chat) => chat.address === address);
+export const encryptionOf = (address) =>
+    encryptedChats()
+        .get()
+        .find((chat) => chat.address === address);
 
 /** Whether this browser encrypts new messages to the chat. @param {string} address */
 export const isEncrypted = (address) => Boolean(encryptionOf(address)?.isEncrypted);

@@ -8,7 +8,9 @@ import { html } from '../vendor/preact.js';
 
 /** @param {{group: string, isPublic: boolean}} props */
 export function AccessRow({ group, isPublic }) {
-    const [label, hint] = isPublic ? [texts.makePrivate, texts.makePrivateHint] : [texts.makePublic, texts.makePublicHint];
+    const [label, hint] = isPublic
+        ? [texts.makePrivate, texts.makePrivateHint]
+        : [texts.makePublic, texts.makePublicHint];
     const ask = () => confirmAction(label, hint, () => client().groups.setPublic(group, !isPublic));
     return html`<${ActionRow} icon=${isPublic ? 'Lock' : 'Users'} label=${label} onClick=${ask} />`;
 }

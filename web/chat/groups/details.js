@@ -4,7 +4,14 @@ import { mayInvite, showInvitation } from '../people/invitation.js';
 import { Person, ProfileCard } from '../people/person.js';
 import { isLocal } from '../state/address.js';
 import { useLive, useLoaded } from '../state/live.js';
-import { isModerator, isSelf, loadMembers, memberName, membersOf, rightsOf } from '../state/members.js';
+import {
+    isModerator,
+    isSelf,
+    loadMembers,
+    memberName,
+    membersOf,
+    rightsOf,
+} from '../state/members.js';
 import { loadProfile } from '../state/profiles.js';
 import { openChat } from '../state/route.js';
 import { client, summaryOf } from '../state/session.js';
@@ -33,17 +40,32 @@ function memberActions(group, member) {
     const name = memberName(member);
     const refresh = () => loadMembers(group);
     const may = (/** @type {Role} */ role) => assignableRoles.includes(role);
-    const setRole = (/** @type {Role} */ role) => () => groups.setRole(group, address, role).then(refresh);
+    const setRole = (/** @type {Role} */ role) => () =>
+        groups.setRole(group, address, role).then(refresh);
     // Without a ban, anybody can enter a public group again.
     const removed = summaryOf(group).isPublic ? 'banned' : 'none';
     return [
-        { icon: 'MessageCircle', label: texts.sendMessage, run: () => openChat(address || `${group}/${nickname}`) },
+        {
+            icon: 'MessageCircle',
+            label: texts.sendMessage,
+            run: () => openChat(address || `${group}/${nickname}`),
+        },
         may('admin') && { icon: 'Shield', label: texts.makeAdmin, run: setRole('admin') },
-        may('member') && isModerator(member) && { icon: 'Shield', label: texts.dismissAdmin, run: setRole('member') },
+        may('member') &&
+            isModerator(member) && {
+                icon: 'Shield',
+                label: texts.dismissAdmin,
+                run: setRole('member'),
+            },
         may('owner') && {
             icon: 'Crown',
             label: texts.makeOwner,
-            run: () => confirmAction(texts.makeOwner, fill(texts.makeOwnerHint, { name }), setRole('owner')),
+            run: () =>
+                confirmAction(
+                    texts.makeOwner,
+                    fill(texts.makeOwnerHint, { name }),
+                    setRole('owner'),
+                ),
         },
         mayBeMuted && {
             icon: isMuted ? 'Mic' : 'MicOff',
@@ -54,7 +76,12 @@ function memberActions(group, member) {
             icon: 'UserMinus',
             label: texts.removeMember,
             isDanger: true,
-            run: () => confirmAction(texts.removeMember, fill(texts.removeMemberHint, { name }), setRole(removed)),
+            run: () =>
+                confirmAction(
+                    texts.removeMember,
+                    fill(texts.removeMemberHint, { name }),
+                    setRole(removed),
+                ),
         },
     ];
 }
@@ -63,7 +90,8 @@ function memberActions(group, member) {
 function MemberRow({ group, member }) {
     const name = memberName(member);
     const label = fill(texts.optionsFor, { name });
-    const openMenu = (/** @type {MouseEvent} */ event) => showMenu(event, label, memberActions(group, member));
+    const openMenu = (/** @type {MouseEvent} */ event) =>
+        showMenu(event, label, memberActions(group, member));
     return html`
         <li class="row">
             <${Person} address=${member.address} name=${name} detail=${isSelf(member) ? texts.you : member.address} />
@@ -93,14 +121,11 @@ function Members({ group }) {
             <h3>${texts.members}${members.length > 0 && ` (${members.length})`}</h3>
             <${WaysToAdd} group=${group} />
             ${error && html`<p class="problem" role="alert">${explain(error)}</p>`}
-            ${
-                isLoading &&
-                members.length === 0 &&
-                html`<${Spinner} />`
-            }
+            ${isLoading && members.length === 0 && html`<${Spinner} />`}
             <ul aria-label=${texts.members}>
                 ${members.map(
-                    (member) => html`<${MemberRow} key=${member.address ?? member.nickname} group=${group} member=${member} />`,
+                    (member) =>
+                        html`<${MemberRow} key=${member.address ?? member.nickname} group=${group} member=${member} />`,
                 )}
             </ul>
         </div>
@@ -123,17 +148,23 @@ function Details({ group }) {
 
     return html`
         <${ProfileCard} address=${group} name=${summary.name} isGroup onName=${mayEdit && save} onPicture=${mayEdit && save} />
-        ${!summary.left && html`
+        ${
+            !summary.left &&
+            html`
             <${Members} group=${group} />
             <div class="section">
                 <h3>${summary.isPublic ? texts.publicGroup : texts.privateGroup}</h3>
                 ${mayEdit && html`<${AccessRow} group=${group} isPublic=${summary.isPublic} />`}
                 <${ActionRow} icon="Copy" label=${texts.copyAddress} onClick=${() => copyText(group)} />
                 <${ActionRow} icon="LogOut" label=${texts.leaveGroup} isDanger onClick=${() => confirmLeave(summary)} />
-                ${rights?.mayDelete && html`
+                ${
+                    rights?.mayDelete &&
+                    html`
                     <${ActionRow} icon="Trash2" label=${texts.deleteGroup} isDanger onClick=${remove} />
-                `}
+                `
+                }
             </div>
-        `}
+        `
+        }
     `;
 }

@@ -13,10 +13,21 @@ import { html } from '../vendor/preact.js';
 /** @param {{message: Message}} props */
 export function EventLine({ message: { key, conversation, event } }) {
     const { type = 'joined', address = '' } = event ?? {};
-    const member = membersOf(conversation).get().find((one) => one.address === address);
-    const { value: names } = useLoaded(async () => (address ? client().people.names([address]) : undefined), [address]);
+    const member = membersOf(conversation)
+        .get()
+        .find((one) => one.address === address);
+    const { value: names } = useLoaded(
+        async () => (address ? client().people.names([address]) : undefined),
+        [address],
+    );
     // A remote group can claim any address, and must not borrow a contact's name with it.
-    const name = isLocal(conversation) ? nameOf(address, names?.get(address) ?? (member && memberName(member))) : address;
-    const line = { joined: texts.memberJoined, left: texts.memberLeft, removed: texts.memberRemoved }[type];
+    const name = isLocal(conversation)
+        ? nameOf(address, names?.get(address) ?? (member && memberName(member)))
+        : address;
+    const line = {
+        joined: texts.memberJoined,
+        left: texts.memberLeft,
+        removed: texts.memberRemoved,
+    }[type];
     return html`<p class="day event" data-key=${key}>${fill(line, { name: name || texts.somebody })}</p>`;
 }

@@ -26,11 +26,9 @@ const JOIN_ERRORS = {
     'not-authorized': 'needsPassword',
 };
 
-export const showNewGroup = () =>
-    showDialog(texts.newGroup, () => html`<${NewGroup} />`, 'tall');
+export const showNewGroup = () => showDialog(texts.newGroup, () => html`<${NewGroup} />`, 'tall');
 
-export const showJoinGroup = () =>
-    showDialog(texts.joinGroup, () => html`<${JoinGroup} />`);
+export const showJoinGroup = () => showDialog(texts.joinGroup, () => html`<${JoinGroup} />`);
 
 /** Follows a link or an invitation. The user is asked before joining. @param {string} group */
 export function openGroup(group) {
@@ -41,7 +39,11 @@ export function openGroup(group) {
 
 /** @param {string} group */
 export function showAddMembers(group) {
-    showDialog(texts.addMembers, (close) => html`<${AddMembers} group=${group} close=${close} />`, 'tall');
+    showDialog(
+        texts.addMembers,
+        (close) => html`<${AddMembers} group=${group} close=${close} />`,
+        'tall',
+    );
 }
 
 function NewGroup() {
@@ -68,7 +70,10 @@ function JoinGroup({ group }) {
     /** @param {Record<string, string>} values */
     async function join({ address, nickname, password }) {
         try {
-            await client().groups.join(typedAddress(address), { nickname: nickname.trim(), password });
+            await client().groups.join(typedAddress(address), {
+                nickname: nickname.trim(),
+                password,
+            });
         } catch (error) {
             if (codeOf(error) === 'not-authorized') setNeedsPassword(true);
             throw error;
@@ -98,7 +103,9 @@ function AddMembers({ group, close }) {
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
     const members = useLive(membersOf(group)).map(({ address }) => address);
     // Somebody who has left may share no other group with the user, and the search would then not find them.
-    const departed = useLive(newestTimeline(group)).messages.flatMap(({ event }) => event?.address ?? []);
+    const departed = useLive(newestTimeline(group)).messages.flatMap(
+        ({ event }) => event?.address ?? [],
+    );
     const suggested = isLocal(group) ? [...new Set(departed)].map((address) => ({ address })) : [];
 
     async function add() {

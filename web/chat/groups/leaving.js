@@ -1,7 +1,14 @@
 // Leaves or deletes a group. Its last owner chooses the next one.
 
 import { useLive, useLoaded } from '../state/live.js';
-import { isModerator, isSelf, loadMembers, memberName, membersOf, rightsOf } from '../state/members.js';
+import {
+    isModerator,
+    isSelf,
+    loadMembers,
+    memberName,
+    membersOf,
+    rightsOf,
+} from '../state/members.js';
 import { nameOf } from '../state/profiles.js';
 import { closeChat, route } from '../state/route.js';
 import { client } from '../state/session.js';
@@ -22,10 +29,14 @@ export function confirmLeave(summary) {
 
 /** @param {ConversationSummary} summary */
 export function confirmDeleteGroup({ address, name }) {
-    confirmAction(texts.deleteGroup, fill(texts.deleteGroupHint, { name: nameOf(address, name) }), async () => {
-        await client().groups.delete(address);
-        closeIfOpen(address);
-    });
+    confirmAction(
+        texts.deleteGroup,
+        fill(texts.deleteGroupHint, { name: nameOf(address, name) }),
+        async () => {
+            await client().groups.delete(address);
+            closeIfOpen(address);
+        },
+    );
 }
 
 /** @param {{summary: ConversationSummary, close(): void}} props */
@@ -34,7 +45,9 @@ function Leave({ summary, close }) {
     useLoaded(() => loadMembers(address), []);
     const isLastOwner = useLive(rightsOf(address))?.isLastOwner;
     const others = useLive(membersOf(address)).filter((member) => !isSelf(member));
-    const successors = others.filter(({ assignableRoles }) => isLastOwner && assignableRoles.includes('owner'));
+    const successors = others.filter(
+        ({ assignableRoles }) => isLastOwner && assignableRoles.includes('owner'),
+    );
     successors.sort((one, other) => Number(isModerator(other)) - Number(isModerator(one)));
 
     /** @param {Record<string, string>} values */
@@ -46,7 +59,11 @@ function Leave({ summary, close }) {
     }
 
     if (isLastOwner && others.length === 0 && !isPublic) {
-        const remove = () => client().groups.delete(address).then(close).then(() => closeIfOpen(address));
+        const remove = () =>
+            client()
+                .groups.delete(address)
+                .then(close)
+                .then(() => closeIfOpen(address));
         return html`
             <${Form} action=${texts.deleteGroup} isDanger onCancel=${close} onSubmit=${remove}>
                 <p>${texts.onlyMember} ${fill(texts.deleteGroupHint, { name: nameOf(address, name) })}</p>
@@ -56,14 +73,17 @@ function Leave({ summary, close }) {
     return html`
         <${Form} action=${texts.leaveGroup} isDanger onCancel=${close} onSubmit=${leave}>
             <p>${fill(texts.leaveHint, { name: nameOf(address, name) })} ${!isPublic && texts.leavePrivateHint}</p>
-            ${successors.length > 0 && html`
+            ${
+                successors.length > 0 &&
+                html`
                 <label class="field">
                     ${texts.nextOwner}
                     <select name="successor">
                         ${successors.map((member) => html`<option value=${member.address}>${memberName(member)}</option>`)}
                     </select>
                 </label>
-            `}
+            `
+            }
         <//>
     `;
 }

@@ -12,7 +12,8 @@ import { confirmAction } from '../ui/dialog.js';
 
 /** @param {ConversationSummary} summary @returns {MenuItem[]} */
 export function chatActions(summary) {
-    const { address, name, pinned, muted, archived, markedUnread, unread, latest, isGroup, left } = summary;
+    const { address, name, pinned, muted, archived, markedUnread, unread, latest, isGroup, left } =
+        summary;
     const conversation = client().conversation(address);
     const closeIfOpen = () => route.get().address === address && closeChat();
 
@@ -51,10 +52,19 @@ export function chatActions(summary) {
         isListed && {
             icon: archived ? 'ArchiveRestore' : 'Archive',
             label: archived ? texts.unarchive : texts.archive,
-            run: () => conversation.setFlags({ archived: !archived }).then(() => archived || closeIfOpen()),
+            run: () =>
+                conversation
+                    .setFlags({ archived: !archived })
+                    .then(() => archived || closeIfOpen()),
         },
         isListed && readState,
-        isGroup && !left && { icon: 'LogOut', label: texts.leaveGroup, isDanger: true, run: () => confirmLeave(summary) },
+        isGroup &&
+            !left && {
+                icon: 'LogOut',
+                label: texts.leaveGroup,
+                isDanger: true,
+                run: () => confirmLeave(summary),
+            },
         isListed && { icon: 'Trash2', label: texts.deleteChat, isDanger: true, run: confirmDelete },
     ];
 }

@@ -31,7 +31,8 @@ export function ChatList({ chats, label = texts.chats, onOpen }) {
     return html`
         <ul aria-label=${label} onClick=${onOpen}>
             ${shown.map(
-                (summary) => html`<${ChatRow} key=${summary.address} summary=${summary} isOpen=${summary.address === address} />`,
+                (summary) =>
+                    html`<${ChatRow} key=${summary.address} summary=${summary} isOpen=${summary.address === address} />`,
             )}
         </ul>
     `;
@@ -42,7 +43,8 @@ function ChatRow({ summary, isOpen }) {
     const { address, isGroup, latest, muted, pinned, unread, markedUnread } = summary;
     const name = useName(address, summary.name);
     const label = fill(texts.optionsFor, { name });
-    const openMenu = (/** @type {MouseEvent} */ event) => showMenu(event, label, chatActions(summary));
+    const openMenu = (/** @type {MouseEvent} */ event) =>
+        showMenu(event, label, chatActions(summary));
 
     const draw = () => html`
         <li class=${classes('chat-row', { unread: unread || markedUnread, muted })}>
@@ -78,11 +80,12 @@ function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
     const conversation = client().conversation(address);
     const typing = useLive(conversation.typing);
     const [file] = useLive(trayOf(address)).files;
-    const draft = useLive(conversation.draft) || (file && (mediaOf(file)?.kind === 'voice' ? texts.voice : file.name));
+    const draft =
+        useLive(conversation.draft) ||
+        (file && (mediaOf(file)?.kind === 'voice' ? texts.voice : file.name));
     useLive(membersOf(address));
     if (left) return texts.notMember;
-    if (typing.length > 0)
-        return html`<em>${typingText(typing, { address, isGroup })}</em>`;
+    if (typing.length > 0) return html`<em>${typingText(typing, { address, isGroup })}</em>`;
     if (draft && !isOpen)
         return html`
             <em>${texts.draft}</em>
@@ -95,10 +98,13 @@ function Latest({ summary: { address, latest, isGroup, left }, isOpen }) {
             latest.state !== 'sent' &&
             html`<${DeliveryState} state=${latest.state} />`
         }
-        ${(isGroup || latest.isOwn) && html`
+        ${
+            (isGroup || latest.isOwn) &&
+            html`
             <bdi>${authorOf(latest).name}</bdi>
             ${': '}
-        `}
+        `
+        }
         <${Preview} message=${latest} />
     `;
 }

@@ -12,8 +12,7 @@ import { SearchField } from '../ui/form.js';
 import { isTouchScreen } from '../ui/input.js';
 import { html, useState } from '../vendor/preact.js';
 
-export const showNewChat = () =>
-    showDialog(texts.newChat, () => html`<${NewChat} />`, 'tall');
+export const showNewChat = () => showDialog(texts.newChat, () => html`<${NewChat} />`, 'tall');
 
 function NewChat() {
     const [query, setQuery] = useState('');
@@ -22,11 +21,14 @@ function NewChat() {
     return html`
         <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} autofocus=${!isTouchScreen()} />
         <div class="picker">
-            ${!query && html`
+            ${
+                !query &&
+                html`
                 <${ActionRow} icon="Users" label=${texts.newGroup} onClick=${showNewGroup} />
                 <${ActionRow} icon="AtSign" label=${texts.joinGroup} onClick=${showJoinGroup} />
                 ${offersLink && html`<${ActionRow} icon="UserPlus" label=${texts.invite} onClick=${() => showInvitation()} />`}
-            `}
+            `
+            }
             <${PeopleList} people=${found} />
             ${
                 query &&

@@ -18,7 +18,8 @@ export function Requests() {
     return html`
         <ul aria-label=${texts.requests}>
             ${invitations.map((invitation) => html`<${GroupInvitation} key=${invitation.group} ...${invitation} />`)}
-            ${requests.map((address) => html`
+            ${requests.map(
+                (address) => html`
                 <li key=${address} class="request">
                     <div class="row"><${Person} address=${address} detail=${fill(texts.wantsContact, { address })} /></div>
                     <${Answers}
@@ -26,7 +27,8 @@ export function Requests() {
                         decline=${() => people.remove(address)}
                     />
                 </li>
-            `)}
+            `,
+            )}
         </ul>
     `;
 }

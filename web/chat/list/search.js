@@ -37,13 +37,20 @@ export function SearchResults({ query, onOpen }) {
     const conversations = useLive(client().conversations) ?? [];
     const { found, isLoading } = usePeople(query);
     const result = useMessages(query);
-    const chats = conversations.filter(({ address, name }) => address === query || matchesName(nameOf(address, name), query));
-    const people = found.filter((person) => !chats.some(({ address }) => address === person.address));
+    const chats = conversations.filter(
+        ({ address, name }) => address === query || matchesName(nameOf(address, name), query),
+    );
+    const people = found.filter(
+        (person) => !chats.some(({ address }) => address === person.address),
+    );
     return html`
-        ${chats.length > 0 && html`
+        ${
+            chats.length > 0 &&
+            html`
             <h3>${texts.chats}</h3>
             <${ChatList} chats=${chats} onOpen=${onOpen} />
-        `}
+        `
+        }
         <${PeopleList} people=${people} onOpen=${onOpen} />
         <${MessageResults} query=${query} ...${result} hasOthers=${isLoading || chats.length + people.length > 0} />
         <${SearchNote} />
@@ -69,15 +76,10 @@ function ChatSearch({ address }) {
 
 /** @param {ReturnType<typeof useMessages> & {query: string, hasOthers?: boolean}} props */
 function MessageResults({ query, messages, isLoading, error, hasOthers }) {
-    if (isLoading)
-        return html`<${Spinner} />`;
-    if (error)
-        return html`<${Placeholder} icon="CircleAlert" text=${explain(error)} />`;
+    if (isLoading) return html`<${Spinner} />`;
+    if (error) return html`<${Placeholder} icon="CircleAlert" text=${explain(error)} />`;
     if (messages.length === 0)
-        return (
-            !hasOthers &&
-            html`<${Placeholder} icon="Search" text=${texts.nothingFound} />`
-        );
+        return !hasOthers && html`<${Placeholder} icon="Search" text=${texts.nothingFound} />`;
     return html`
         <h3>${texts.messages}</h3>
         <ul aria-label=${texts.messages}>

@@ -34,7 +34,11 @@ function showMainMenu(event) {
         { icon: 'Users', label: texts.newGroup, run: showNewGroup },
         mayInvite.get() && { icon: 'UserPlus', label: texts.invite, run: showInvitation },
         { icon: 'Smile', label: texts.profile, run: showOwnProfile },
-        { icon: 'KeyRound', label: texts.account, run: () => open(accountUrl(), '_blank', 'noopener') },
+        {
+            icon: 'KeyRound',
+            label: texts.account,
+            run: () => open(accountUrl(), '_blank', 'noopener'),
+        },
         { icon: 'LogOut', label: texts.logOut, isDanger: true, run: confirmLogout },
     ]);
 }
@@ -72,8 +76,7 @@ function Chats() {
     const invitations = useLive(client().groups.invitations);
     const archived = conversations?.filter((summary) => summary.archived) ?? [];
     useLayoutEffect(() => setShowsArchive(false), [archived.length === 0]);
-    if (!conversations)
-        return html`<${Skeleton} />`;
+    if (!conversations) return html`<${Skeleton} />`;
 
     if (showsArchive) {
         return html`
@@ -83,15 +86,20 @@ function Chats() {
         `;
     }
     const invitedTo = invitations.map(({ group }) => group);
-    const chats = conversations.filter((summary) => !summary.archived && !(summary.left && invitedTo.includes(summary.address)));
+    const chats = conversations.filter(
+        (summary) => !summary.archived && !(summary.left && invitedTo.includes(summary.address)),
+    );
     return html`
-        ${archived.length > 0 && html`
+        ${
+            archived.length > 0 &&
+            html`
             <${ActionRow}
                 icon="Archive"
                 label="${texts.archived} (${archived.length})"
                 onClick=${() => setShowsArchive(true)}
             />
-        `}
+        `
+        }
         <${Requests} />
         <${ChatList} chats=${chats} />
         ${conversations.length < FEW_CHATS && html`<${Suggestions} conversations=${conversations} />`}
@@ -104,7 +112,9 @@ function Suggestions({ conversations }) {
     if (contacts.length + conversations.length === 0) {
         return html`<${Placeholder} icon="MessageCircle" text=${texts.noChats}><${FirstSteps} /><//>`;
     }
-    const others = contacts.filter((contact) => !conversations.some(({ address }) => address === contact.address));
+    const others = contacts.filter(
+        (contact) => !conversations.some(({ address }) => address === contact.address),
+    );
     return html`<${PeopleList} people=${others.slice(0, SUGGESTIONS_MAX)} />`;
 }
 

@@ -23,12 +23,21 @@ import { copyPhoto, mayCopyPhoto, saveFile } from './saving.js';
 
 /** @param {Message} message */
 export function isEditable({ isOwn, retracted, unsupported, state, file, moreFiles, text }) {
-    return isOwn && !retracted && !unsupported && !moreFiles && state !== 'failed' && (!file || Boolean(file.url && text));
+    return (
+        isOwn &&
+        !retracted &&
+        !unsupported &&
+        !moreFiles &&
+        state !== 'failed' &&
+        (!file || Boolean(file.url && text))
+    );
 }
 
 /** Whether a reply or a reaction can refer to it. @param {Message} message @param {boolean} isGroup */
 export function isAnswerable({ retracted, state, ids }, isGroup) {
-    return !retracted && state !== 'failed' && Boolean(isGroup ? ids.stanza : (ids.origin ?? ids.id));
+    return (
+        !retracted && state !== 'failed' && Boolean(isGroup ? ids.stanza : (ids.origin ?? ids.id))
+    );
 }
 
 /** @param {Message} message */
@@ -60,7 +69,9 @@ function showReport(message) {
 /** @param {Message[]} parts A message and its caption. */
 async function remove(parts) {
     for (const part of parts) {
-        await (part.isOwn ? client().conversation(part.conversation).retract(part) : client().groups.moderate(part));
+        await (part.isOwn
+            ? client().conversation(part.conversation).retract(part)
+            : client().groups.moderate(part));
     }
 }
 
@@ -80,28 +91,60 @@ export function showMessageMenu(event, message, caption, file = filesOf(message)
     /** @type {MenuItem[]} */
     const items = [
         mayAnswer && { icon: 'Reply', label: texts.reply, run: () => beginReply(message) },
-        isForwardable(message) && { icon: 'Forward', label: texts.forward, run: () => showForward(message, caption) },
-        reactions.length > 0 && { icon: 'Smile', label: texts.reactions, run: () => showReactions(conversation, reactions) },
-        isOwn && Boolean(message.readBy) && { icon: 'CheckCheck', label: texts.readers, run: () => showReaders(message) },
+        isForwardable(message) && {
+            icon: 'Forward',
+            label: texts.forward,
+            run: () => showForward(message, caption),
+        },
+        reactions.length > 0 && {
+            icon: 'Smile',
+            label: texts.reactions,
+            run: () => showReactions(conversation, reactions),
+        },
+        isOwn &&
+            Boolean(message.readBy) && {
+                icon: 'CheckCheck',
+                label: texts.readers,
+                run: () => showReaders(message),
+            },
         text !== '' && { icon: 'Copy', label: texts.copy, run: () => copyText(text) },
         mayCopyPhoto(file) && { icon: 'Image', label: texts.copyPhoto, run: () => copyPhoto(file) },
-        Boolean(file?.url) && { icon: 'Download', label: texts.download, run: () => saveFile(file) },
-        mayWrite && isEditable(written) && { icon: 'Pencil', label: texts.edit, run: () => beginEdit(written) },
-        isGroup && !isOwn && author !== '' && { icon: 'MessageCircle', label: texts.writePrivately, run: () => openChat(author) },
-        !left && Boolean(isOwn || rightsOf(conversation).get()?.mayModerate) && {
-            icon: 'Trash2',
-            label: texts.delete,
-            isDanger: true,
-            run: () => confirmAction(texts.deleteForAll, texts.deleteHint, () => remove(parts)),
+        Boolean(file?.url) && {
+            icon: 'Download',
+            label: texts.download,
+            run: () => saveFile(file),
         },
-        !isOwn && { icon: 'Flag', label: texts.report, isDanger: true, run: () => showReport(written) },
+        mayWrite &&
+            isEditable(written) && {
+                icon: 'Pencil',
+                label: texts.edit,
+                run: () => beginEdit(written),
+            },
+        isGroup &&
+            !isOwn &&
+            author !== '' && {
+                icon: 'MessageCircle',
+                label: texts.writePrivately,
+                run: () => openChat(author),
+            },
+        !left &&
+            Boolean(isOwn || rightsOf(conversation).get()?.mayModerate) && {
+                icon: 'Trash2',
+                label: texts.delete,
+                isDanger: true,
+                run: () => confirmAction(texts.deleteForAll, texts.deleteHint, () => remove(parts)),
+            },
+        !isOwn && {
+            icon: 'Flag',
+            label: texts.report,
+            isDanger: true,
+            run: () => showReport(written),
+        },
     ];
     showMenu(
         event,
         texts.messageOptions,
         items,
-        (close) =>
-            mayAnswer &&
-            html`<${QuickReactions} message=${message} close=${close} />`,
+        (close) => mayAnswer && html`<${QuickReactions} message=${message} close=${close} />`,
     );
 }

@@ -39,7 +39,9 @@ export function Attachment({ file, message, timeline }) {
     const shape = shapeOf(file);
     const onError = () => setBroken(true);
     // An encrypted file loads whole, which for a video should be the user's choice.
-    const isWanted = requested === url || (isOwnSite(url ?? '') && !(isEncryptedUrl(url) && media?.kind === 'video'));
+    const isWanted =
+        requested === url ||
+        (isOwnSite(url ?? '') && !(isEncryptedUrl(url) && media?.kind === 'video'));
     const src = useSource(media && isWanted && !isBroken ? url : undefined, onError);
     const look = classes('file', { frame: shape });
     const describe = (/** @type {unknown} */ detail) => html`
@@ -54,8 +56,7 @@ export function Attachment({ file, message, timeline }) {
         const bar =
             message.state !== 'failed' &&
             html`<progress aria-label=${texts.uploading} value=${progress}></progress>`;
-        if (photo)
-            return html`<${OutgoingPhoto} photo=${photo}>${bar}<//>`;
+        if (photo) return html`<${OutgoingPhoto} photo=${photo}>${bar}<//>`;
         return html`<div class=${look}>${describe(bar || name)}</div>`;
     }
     const source = isOwnSite(url) ? texts.download : fill(texts.loadFrom, { site: siteOf(url) });
@@ -69,12 +70,13 @@ export function Attachment({ file, message, timeline }) {
     if (!isWanted) {
         return html`<button class="file" onClick=${() => request(url)}>${describe(source)}</button>`;
     }
-    if (!src)
-        return html`<div class=${look} style=${shape}>${describe(texts.loading)}</div>`;
-    if (!shape) return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} onError=${onError} />`;
+    if (!src) return html`<div class=${look} style=${shape}>${describe(texts.loading)}</div>`;
+    if (!shape)
+        return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} onError=${onError} />`;
     if (media.kind === 'video') {
         // A browser that lacks the picture's codec, such as HEVC, plays the sound without an error.
-        const check = (/** @type {{target: HTMLVideoElement}} */ { target }) => target.videoWidth === 0 && onError();
+        const check = (/** @type {{target: HTMLVideoElement}} */ { target }) =>
+            target.videoWidth === 0 && onError();
         return html`
             <video
                 class="frame"

@@ -73,11 +73,14 @@ export function Bubble(props) {
                 <div class=${classes('bubble', { 'has-file': file })} onClick=${tap} ...${contextGestures(openMenu)}>
                     <bdi class=${showsAuthor ? 'author' : 'unseen'} style=${hueOf(address ?? name)}>${name}</bdi>
                     ${message.isForwarded && html`<small class="forwarded"><${Icon} name="Forward" />${texts.forwarded}</small>`}
-                    ${replyTo && html`
+                    ${
+                        replyTo &&
+                        html`
                         <button class="quote" onClick=${() => onShowOriginal(message)}>
                             <${Quotation} message=${original} caption=${originalCaption} replyTo=${replyTo} />
                         </button>
-                    `}
+                    `
+                    }
                     <${Content} message=${message} caption=${caption} timeline=${timeline} />
                     <${Stamp} message=${caption ?? message} members=${members} />
                 </div>
@@ -86,7 +89,9 @@ export function Bubble(props) {
                 ${caption && html`<${Reactions} message=${caption} mayWrite=${mayWrite} />`}
                 ${error && html`<${Failure} message=${message} />`}
             </div>
-            ${!retracted && html`
+            ${
+                !retracted &&
+                html`
                 <div class="message-tools">
                     ${
                         mayWrite &&
@@ -100,10 +105,23 @@ export function Bubble(props) {
                         onClick=${openMenu}
                     />
                 </div>
-            `}
+            `
+            }
         </article>
     `;
-    return useMemo(draw, [message, caption, original, originalCaption, file, isGroup, isFirst, isTabStop, mayWrite, members, name]);
+    return useMemo(draw, [
+        message,
+        caption,
+        original,
+        originalCaption,
+        file,
+        isGroup,
+        isFirst,
+        isTabStop,
+        mayWrite,
+        members,
+        name,
+    ]);
 }
 
 /** @param {{message: Message, caption?: Message, timeline: Timeline}} props */
@@ -114,7 +132,9 @@ function Content({ message, caption, timeline }) {
         invitesTo &&
         html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;
     if (retracted || unsupported || hasBlockedNickname(message) || !(file || text)) {
-        const hint = unsupported ? { call: texts.callHint, encrypted: whyUnreadable(message) }[unsupported] : retracted?.reason;
+        const hint = unsupported
+            ? { call: texts.callHint, encrypted: whyUnreadable(message) }[unsupported]
+            : retracted?.reason;
         return html`
             <span class="notice">
                 <${Preview} message=${message} />
@@ -135,11 +155,7 @@ function Stamp({ message, members }) {
     const { isEdited, isOwn, retracted, time, state } = message;
     return html`
         <span class="stamp">
-            ${
-                isEdited &&
-                !retracted &&
-                html`<span>${texts.edited}</span>`
-            }
+            ${isEdited && !retracted && html`<span>${texts.edited}</span>`}
             <${MessageLock} message=${message} />
             <time>${clockTime(time)}</time>
             ${isOwn && (!retracted || state === 'queued') && html`<${DeliveryState} ...${deliveryOf(message, members)} />`}

@@ -21,27 +21,49 @@ export const SEND_OPTIONS = { mayBeOvertaken: true, separateCaption: true };
 /** @param {Message} message */
 export function isForwardable(message) {
     const { retracted, unsupported, invitesTo, file, text } = message;
-    return !retracted && !unsupported && !invitesTo && !hasBlockedNickname(message) && Boolean(file ? file.url : text);
+    return (
+        !retracted &&
+        !unsupported &&
+        !invitesTo &&
+        !hasBlockedNickname(message) &&
+        Boolean(file ? file.url : text)
+    );
 }
 
 /** @param {Message} first @param {Message} [caption] It can be encrypted although its file is not. */
 export function showForward(first, caption = first) {
-    const message = { ...first, text: caption.text, encryption: first.encryption ?? caption.encryption };
-    showDialog(texts.forward, (close) => html`<${Forward} message=${message} close=${close} />`, 'tall');
+    const message = {
+        ...first,
+        text: caption.text,
+        encryption: first.encryption ?? caption.encryption,
+    };
+    showDialog(
+        texts.forward,
+        (close) => html`<${Forward} message=${message} close=${close} />`,
+        'tall',
+    );
 }
 
 /** @param {{message: Message, close(): void}} props */
 function Forward({ message, close }) {
     const [selected, select] = useState(/** @type {Found[]} */ ([]));
-    const chats = client().conversations.get()?.filter(({ address }) => !obstacleIn(address) && address.includes('@'));
-    const choice = { suggested: chats, excluded: client().people.blocked.get(), label: texts.chats };
+    const chats = client()
+        .conversations.get()
+        ?.filter(({ address }) => !obstacleIn(address) && address.includes('@'));
+    const choice = {
+        suggested: chats,
+        excluded: client().people.blocked.get(),
+        label: texts.chats,
+    };
 
     async function send() {
         if (selected.length === 0) throw new ExplainedError(texts.chooseChat);
         for (const [index, { address }] of selected.entries()) {
             const consent = await forwardOptions(message, address);
             if (!consent) return;
-            await client().conversation(address).forward(message, { ...SEND_OPTIONS, ...consent });
+            await client()
+                .conversation(address)
+                .forward(message, { ...SEND_OPTIONS, ...consent });
             // After an error, the next attempt must not repeat these.
             select(selected.slice(index + 1));
         }

@@ -17,14 +17,17 @@ const CANDIDATE = new RegExp(
     'giu',
 );
 /** Without a scheme, `www.` or a path, only these count, so that `photo.zip` and a missing space make no link. */
-const COMMON_ENDING = /^(com|org|net|edu|gov|info|io|app|dev|eu|at|au|be|br|ca|ch|cn|de|dk|es|fr|it|jp|mx|nl|se|tv|tw|uk)$/;
+const COMMON_ENDING =
+    /^(com|org|net|edu|gov|info|io|app|dev|eu|at|au|be|br|ca|ch|cn|de|dk|es|fr|it|jp|mx|nl|se|tv|tw|uk)$/;
 /** @type {Record<string, string | undefined>} */
 const OPENING = { ')': '(', ']': '[', '}': '{' };
 
 /** The punctuation of the sentence is not part of the link. @param {string} candidate */
 function trimmed(candidate) {
     const count = (/** @type {string} */ character) => candidate.split(character).length;
-    const surplus = Object.fromEntries(Object.keys(OPENING).map((one) => [one, count(one) - count(OPENING[one] ?? '')]));
+    const surplus = Object.fromEntries(
+        Object.keys(OPENING).map((one) => [one, count(one) - count(OPENING[one] ?? '')]),
+    );
     let end = candidate.length;
     while (".,;:!?'’…،؛؟".includes(candidate[end - 1]) || surplus[candidate[end - 1]]-- > 0) end--;
     return candidate.slice(0, end);
@@ -40,14 +43,17 @@ export function findLinks(text) {
 
         const typed = trimmed(candidate);
         const end = start + typed.length;
-        const add = (/** @type {string} */ url) => links.push({ start, end, url, isPlace: Boolean(latitude) });
+        const add = (/** @type {string} */ url) =>
+            links.push({ start, end, url, isPlace: Boolean(latitude) });
         if (scheme) {
-            if (typed.length > scheme.length) add(scheme.toLowerCase() + typed.slice(scheme.length));
+            if (typed.length > scheme.length)
+                add(scheme.toLowerCase() + typed.slice(scheme.length));
         } else if (latitude) {
             add(`https://www.openstreetmap.org/?mlat=${latitude}&mlon=${longitude}&zoom=16`);
         } else if (!/[/@\\.]/.test(text.charAt(start - 1)) || text.endsWith('..', start)) {
             if (user) add(`mailto:${typed}`);
-            else if (/^www\./i.test(typed) || (path ? /^[a-z]+$/ : COMMON_ENDING).test(ending)) add(`https://${typed}`);
+            else if (/^www\./i.test(typed) || (path ? /^[a-z]+$/ : COMMON_ENDING).test(ending))
+                add(`https://${typed}`);
         }
     }
     return links;

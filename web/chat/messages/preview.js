@@ -27,7 +27,8 @@ const STATES = {
 };
 
 /** The name of who acts in a message that starts with `/me`. @param {Message} message */
-export const actorOf = (message) => (message.isOwn ? nameOf(client().address) : authorOf(message).name);
+export const actorOf = (message) =>
+    message.isOwn ? nameOf(client().address) : authorOf(message).name;
 
 /** @param {FileInfo} file */
 export function fileLabel(file) {
@@ -38,10 +39,17 @@ export function fileLabel(file) {
 /** @param {Message} message @returns {{icon?: IconName, text: string}} */
 export function previewOf(message) {
     const { retracted, unsupported, invitesTo, file } = message;
-    const text = message.text.startsWith(ME) ? `${actorOf(message)} ${message.text.slice(ME.length)}` : message.text;
-    if (retracted) return { icon: 'Ban', text: retracted.by === 'moderator' ? texts.removedByAdmin : texts.deleted };
+    const text = message.text.startsWith(ME)
+        ? `${actorOf(message)} ${message.text.slice(ME.length)}`
+        : message.text;
+    if (retracted)
+        return {
+            icon: 'Ban',
+            text: retracted.by === 'moderator' ? texts.removedByAdmin : texts.deleted,
+        };
     if (hasBlockedNickname(message)) return { icon: 'Ban', text: texts.youBlocked };
-    if (unsupported) return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
+    if (unsupported)
+        return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
     if (invitesTo) return { icon: 'Users', text: texts.groupInvitation };
     if (!file) return text ? { text } : { icon: 'Info', text: texts.unknownContent };
     return { icon: mediaOf(file)?.icon ?? 'FileText', text: text || fileLabel(file) };
@@ -66,5 +74,7 @@ export function DeliveryState({ state, detail }) {
 /** @param {readonly string[]} names @param {{address: string, isGroup: boolean}} chat */
 export function typingText(names, { address, isGroup }) {
     if (!isGroup) return texts.typing;
-    return names.length > 1 ? texts.severalTyping : fill(texts.nameTyping, { name: nameInGroup(address, names[0]) });
+    return names.length > 1
+        ? texts.severalTyping
+        : fill(texts.nameTyping, { name: nameInGroup(address, names[0]) });
 }

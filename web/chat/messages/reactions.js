@@ -16,14 +16,18 @@ import { html } from '../vendor/preact.js';
 const QUICK_EMOJIS = ['👍', '❤️', '😂', '😮', '😢', '🙏'];
 
 /** @param {Message} message */
-const ownEmojis = ({ reactions }) => reactions.filter(({ isOwn }) => isOwn).map(({ emoji }) => emoji);
+const ownEmojis = ({ reactions }) =>
+    reactions.filter(({ isOwn }) => isOwn).map(({ emoji }) => emoji);
 
 /** @param {Message} message @param {string} emoji */
 async function toggle(message, emoji) {
     const own = ownEmojis(message);
     const emojis = own.includes(emoji) ? own.filter((other) => other !== emoji) : [...own, emoji];
     const consent = emojis.length > 0 ? await reactionOptions(message) : {};
-    if (consent) await attempt(client().conversation(message.conversation).setReactions(message, emojis, consent));
+    if (consent)
+        await attempt(
+            client().conversation(message.conversation).setReactions(message, emojis, consent),
+        );
 }
 
 /** @param {{message: Message, close(): void}} props */
@@ -42,11 +46,13 @@ export function QuickReactions({ message, close }) {
 
     return html`
         <div class="quick-reactions" role="group" aria-label=${texts.react} onClick=${close}>
-            ${QUICK_EMOJIS.map((emoji) => html`
+            ${QUICK_EMOJIS.map(
+                (emoji) => html`
                 <button role="menuitemcheckbox" aria-checked=${own.includes(emoji)} onClick=${() => react(emoji)}>
                     ${emoji}
                 </button>
-            `)}
+            `,
+            )}
             <${IconButton} role="menuitem" icon="Plus" label=${texts.moreEmoji} onClick=${showMore} />
         </div>
     `;
@@ -57,7 +63,8 @@ export function Reactions({ message, mayWrite }) {
     if (message.reactions.length === 0) return null;
     return html`
         <div class="reactions">
-            ${message.reactions.map(({ emoji, senders, isOwn }) => html`
+            ${message.reactions.map(
+                ({ emoji, senders, isOwn }) => html`
                 <button
                     key=${emoji}
                     aria-pressed=${isOwn}
@@ -68,7 +75,8 @@ export function Reactions({ message, mayWrite }) {
                     <span>${emoji}</span>
                     <small>${senders.length}</small>
                 </button>
-            `)}
+            `,
+            )}
         </div>
     `;
 }
@@ -76,7 +84,9 @@ export function Reactions({ message, mayWrite }) {
 /** @param {readonly string[]} senders @param {string} conversation */
 function namesOf(senders, conversation) {
     const { isGroup } = summaryOf(conversation);
-    return senders.map((sender) => (isGroup ? nameInGroup(conversation, sender) : nameOf(sender))).join(', ');
+    return senders
+        .map((sender) => (isGroup ? nameInGroup(conversation, sender) : nameOf(sender)))
+        .join(', ');
 }
 
 /** @param {string} conversation @param {Message['reactions']} reactions */

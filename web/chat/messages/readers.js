@@ -19,20 +19,25 @@ export function deliveryOf({ state, readBy }, members) {
     if (!readBy || state !== 'sent') return { state };
     /** @param {Member} member */
     const hasRead = ({ address, nickname }) =>
-        readBy.some((reader) => (reader.address ? reader.address === address : reader.nickname === nickname));
-    if (members.length > 0 && members.every((member) => isSelf(member) || hasRead(member))) return { state: 'read' };
+        readBy.some((reader) =>
+            reader.address ? reader.address === address : reader.nickname === nickname,
+        );
+    if (members.length > 0 && members.every((member) => isSelf(member) || hasRead(member)))
+        return { state: 'read' };
     return { state: 'delivered', detail: fill(texts.readByCount, { count: readBy.length }) };
 }
 
 /** @param {Message} message */
 export function showReaders({ conversation, readBy = [] }) {
-    const rows = readBy.map(({ address, nickname }) => html`
+    const rows = readBy.map(
+        ({ address, nickname }) => html`
         <li class="row">
             <${Person}
                 address=${isLocal(conversation) ? address : undefined}
                 name=${nickname && nameInGroup(conversation, nickname)}
             />
         </li>
-    `);
+    `,
+    );
     showDialog(texts.readers, () => html`<ul>${rows}</ul>`);
 }

@@ -22,8 +22,12 @@ async function fetchFile({ url = '' }) {
 export async function saveFile(file) {
     // A browser would open a photo from another origin, such as the bucket, instead of saving it.
     const isElsewhere = isOwnPhoto(file) && !file.url?.startsWith(`${location.origin}/`);
-    const copy = isEncryptedUrl(file.url) ? await fetchFile(file) : isElsewhere && (await fetchFile(file).catch(console.warn));
-    const href = copy ? URL.createObjectURL(copy.slice(0, copy.size, 'application/octet-stream')) : file.url;
+    const copy = isEncryptedUrl(file.url)
+        ? await fetchFile(file)
+        : isElsewhere && (await fetchFile(file).catch(console.warn));
+    const href = copy
+        ? URL.createObjectURL(copy.slice(0, copy.size, 'application/octet-stream'))
+        : file.url;
     const link = { href, download: file.name, target: '_blank', rel: 'noopener noreferrer' };
     Object.assign(document.createElement('a'), link).click();
     if (copy && href) setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
@@ -42,4 +46,7 @@ async function asPng(file) {
 
 /** Safari allows this only during the click, so the clipboard gets a promise. @param {SharedFile} file */
 export const copyPhoto = (file) =>
-    attempt(navigator.clipboard.write([new ClipboardItem({ 'image/png': asPng(file) })]), texts.copied);
+    attempt(
+        navigator.clipboard.write([new ClipboardItem({ 'image/png': asPng(file) })]),
+        texts.copied,
+    );

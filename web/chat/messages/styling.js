@@ -6,7 +6,7 @@
  */
 
 /** @type {Record<string, string | undefined>} */
-const SPANS = { '*': 'strong', '_': 'i', '~': 's', '`': 'code' };
+const SPANS = { '*': 'strong', _: 'i', '~': 's', '`': 'code' };
 const QUOTATION_DEPTH_MAX = 5;
 
 /** @param {string} character */
@@ -17,7 +17,8 @@ const directiveAt = (position) => ({ tag: 'span', parts: [{ range: [position, po
 
 /** Returns -1 if the span is not closed. @param {string} text @param {number} opening @param {number} end */
 function closingOf(text, opening, end) {
-    for (let at = opening + 2; at < end; at++) if (text[at] === text[opening] && !isSpace(text[at - 1])) return at;
+    for (let at = opening + 2; at < end; at++)
+        if (text[at] === text[opening] && !isSpace(text[at - 1])) return at;
     return -1;
 }
 
@@ -42,7 +43,10 @@ function spans(text, [start, end]) {
         /** @type {Range} */
         const range = [at + 1, closing];
         const content = tag === 'code' ? [{ range, isLiteral: true }] : spans(text, range);
-        parts.push({ range: [plainFrom, at] }, { tag, parts: [directiveAt(at), ...content, directiveAt(closing)] });
+        parts.push(
+            { range: [plainFrom, at] },
+            { tag, parts: [directiveAt(at), ...content, directiveAt(closing)] },
+        );
         plainFrom = closing + 1;
         at = closing;
     }
@@ -54,7 +58,8 @@ function blocks(text, lines, depth = 0) {
     /** @type {Part[]} */
     const parts = [];
     const textOf = (/** @type {number} */ index) => text.slice(...lines[index]);
-    const isQuoted = (/** @type {number} */ index) => depth < QUOTATION_DEPTH_MAX && textOf(index).startsWith('>');
+    const isQuoted = (/** @type {number} */ index) =>
+        depth < QUOTATION_DEPTH_MAX && textOf(index).startsWith('>');
     let isAfterLine = false;
     for (let index = 0, last = 0; index < lines.length; index = ++last) {
         // A fence that is closed on its own line would hide that line's text.
@@ -64,13 +69,20 @@ function blocks(text, lines, depth = 0) {
             while (last < lines.length && textOf(last) !== '```');
             const [start, end] = lines[index];
             /** @type {Range[]} */
-            const shown = end - start > 3 ? [[start + 3, end], ...lines.slice(index + 1, last)] : lines.slice(index + 1, last);
-            const content = shown.flatMap((range) => /** @type {Part[]} */ ([{ range, isLiteral: true }, '\n']));
+            const shown =
+                end - start > 3
+                    ? [[start + 3, end], ...lines.slice(index + 1, last)]
+                    : lines.slice(index + 1, last);
+            const content = shown.flatMap(
+                (range) => /** @type {Part[]} */ ([{ range, isLiteral: true }, '\n']),
+            );
             parts.push({ tag: 'pre', parts: content });
         } else if (isQuoted(index)) {
             while (last + 1 < lines.length && isQuoted(last + 1)) last++;
             /** @type {Range[]} */
-            const inner = lines.slice(index, last + 1).map(([start, end]) => [start + (text[start + 1] === ' ' ? 2 : 1), end]);
+            const inner = lines
+                .slice(index, last + 1)
+                .map(([start, end]) => [start + (text[start + 1] === ' ' ? 2 : 1), end]);
             parts.push({ tag: 'blockquote', parts: blocks(text, inner, depth + 1) });
         } else {
             if (isAfterLine) parts.push('\n');

@@ -40,7 +40,10 @@ function withLinks(text) {
     const views = [];
     let position = 0;
     for (const link of findLinks(text)) {
-        views.push(text.slice(position, link.start), anchor(link, text.slice(link.start, link.end)));
+        views.push(
+            text.slice(position, link.start),
+            anchor(link, text.slice(link.start, link.end)),
+        );
         position = link.end;
     }
     return [...views, text.slice(position)];
@@ -52,7 +55,10 @@ function withMentions({ text, mentions }, [position, end]) {
     for (const mention of mentions) {
         if (mention.start < position || mention.end > end) continue;
         const name = text.slice(mention.start, mention.end);
-        views.push(withLinks(text.slice(position, mention.start)), html`<b class="mention">${name}</b>`);
+        views.push(
+            withLinks(text.slice(position, mention.start)),
+            html`<b class="mention">${name}</b>`,
+        );
         position = mention.end;
     }
     return [...views, ...withLinks(text.slice(position, end))];
@@ -63,7 +69,9 @@ function draw(message, parts) {
     return parts.flatMap((part) => {
         if (part === '\n') return part;
         if ('tag' in part) return html`<${part.tag}>${draw(message, part.parts)}<//>`;
-        return part.isLiteral ? message.text.slice(...part.range) : withMentions(message, part.range);
+        return part.isLiteral
+            ? message.text.slice(...part.range)
+            : withMentions(message, part.range);
     });
 }
 
@@ -71,7 +79,13 @@ function draw(message, parts) {
 export function MessageText({ message }) {
     const { text, isUnstyled } = message;
     const start = text.startsWith(ME) ? ME.length : 0;
-    const content = isUnstyled ? withMentions(message, [start, text.length]) : draw(message, parseStyling(text, start));
-    const look = classes('text', { 'large-emoji': EMOJI_ONLY.test(text), 'two-way': RIGHT_TO_LEFT.test(text), 'me': start });
+    const content = isUnstyled
+        ? withMentions(message, [start, text.length])
+        : draw(message, parseStyling(text, start));
+    const look = classes('text', {
+        'large-emoji': EMOJI_ONLY.test(text),
+        'two-way': RIGHT_TO_LEFT.test(text),
+        me: start,
+    });
     return html`<div class=${look} dir="auto">${start > 0 && html`<b>${actorOf(message)} </b>`}${content}</div>`;
 }

@@ -39,9 +39,13 @@ function Viewer({ timeline, first, close }) {
     const [zoom, setZoom] = useState(1);
     const element = useRef(/** @type {HTMLElement | null} */ (null));
     const photos = messages.flatMap((message) =>
-        filesOf(message).flatMap((file) => (isOwnPhoto(file) || file.url === first.url ? { message, file } : [])),
+        filesOf(message).flatMap((file) =>
+            isOwnPhoto(file) || file.url === first.url ? { message, file } : [],
+        ),
     );
-    const index = photos.findIndex(({ message, file }) => message.key === place.key && file.url === place.url);
+    const index = photos.findIndex(
+        ({ message, file }) => message.key === place.key && file.url === place.url,
+    );
 
     /** @param {number} step */
     function move(step) {
@@ -57,10 +61,14 @@ function Viewer({ timeline, first, close }) {
         if (index === 0 && hasOlder) timeline.loadOlder().catch(console.warn);
     }, [index, place]);
     // A reply or an edit needs the composer.
-    useLayoutEffect(() => intentOf(messages[0].conversation).subscribe((intent) => intent && close()), []);
+    useLayoutEffect(
+        () => intentOf(messages[0].conversation).subscribe((intent) => intent && close()),
+        [],
+    );
     useEvent(window, 'keydown', (event) => {
         const step = { ArrowLeft: -1, ArrowRight: 1 }[/** @type {KeyboardEvent} */ (event).key];
-        const isOnTop = element.current?.parentElement === [...document.querySelectorAll('dialog')].at(-1);
+        const isOnTop =
+            element.current?.parentElement === [...document.querySelectorAll('dialog')].at(-1);
         if (step && isOnTop && zoom === 1) move(step);
     });
     if (index < 0) return null;
@@ -68,9 +76,13 @@ function Viewer({ timeline, first, close }) {
     const { message, file } = photos[index];
     const caption = captionOf(message, messages);
     const { text } = caption ?? message;
-    const openMenu = (/** @type {MouseEvent} */ event) => showMessageMenu(event, message, caption, file);
+    const openMenu = (/** @type {MouseEvent} */ event) =>
+        showMessageMenu(event, message, caption, file);
     /** A disabled button would lose the focus. @param {boolean} isPossible @param {() => void} run */
-    const when = (isPossible, run) => ({ 'aria-disabled': !isPossible, 'onClick': () => isPossible && run() });
+    const when = (isPossible, run) => ({
+        'aria-disabled': !isPossible,
+        onClick: () => isPossible && run(),
+    });
     return html`
         <div ref=${element} class="bar">
             <h2 class="row-text">
@@ -108,19 +120,24 @@ function Stage({ file, zoom, onZoom, onMove }) {
     useLayoutEffect(() => {
         const view = element.current;
         if (!view || !centre) return;
-        view.scrollTo(centre.x * view.scrollWidth - view.clientWidth / 2, centre.y * view.scrollHeight - view.clientHeight / 2);
+        view.scrollTo(
+            centre.x * view.scrollWidth - view.clientWidth / 2,
+            centre.y * view.scrollHeight - view.clientHeight / 2,
+        );
     }, [zoom]);
 
     /** @param {PointerEvent} event */
     function drag({ pointerType, buttons, movementX, movementY }) {
-        if (pointerType === 'mouse' && buttons === 1) element.current?.scrollBy(-movementX, -movementY);
+        if (pointerType === 'mouse' && buttons === 1)
+            element.current?.scrollBy(-movementX, -movementY);
     }
 
     /** @param {PointerEvent} event */
     function release({ clientX, isPrimary }) {
         const distance = pressedAt.current - clientX;
         const isPinched = (window.visualViewport?.scale ?? 1) > 1.01;
-        if (isPrimary && zoom === 1 && !isPinched && Math.abs(distance) > SWIPE_PIXELS) onMove(Math.sign(distance));
+        if (isPrimary && zoom === 1 && !isPinched && Math.abs(distance) > SWIPE_PIXELS)
+            onMove(Math.sign(distance));
     }
 
     return html`

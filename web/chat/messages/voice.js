@@ -23,7 +23,8 @@ export function VoicePlayer({ url, onError }) {
     const rateText = `${rate.toLocaleString(LOCALE)}×`;
     const changeSpeed = () => speed.set(SPEEDS[SPEEDS.indexOf(rate) + 1] ?? 1);
     useLayoutEffect(() => {
-        if (element.current) element.current.playbackRate = element.current.defaultPlaybackRate = rate;
+        if (element.current)
+            element.current.playbackRate = element.current.defaultPlaybackRate = rate;
     }, [rate]);
 
     function toggle() {
@@ -38,7 +39,13 @@ export function VoicePlayer({ url, onError }) {
         if (element.current) element.current.currentTime = target.valueAsNumber;
     }
 
-    const events = { onPlay: redraw, onPause: redraw, onTimeUpdate: redraw, onDurationChange: redraw, onError };
+    const events = {
+        onPlay: redraw,
+        onPause: redraw,
+        onTimeUpdate: redraw,
+        onDurationChange: redraw,
+        onError,
+    };
     return html`
         <div class="voice" role="group" aria-label=${texts.voice}>
             <audio ref=${element} src=${url} preload="metadata" ...${events}></audio>

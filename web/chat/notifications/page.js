@@ -15,7 +15,10 @@ import { closeNotifications, inTurn, subscribeToPush } from './push.js';
 function mentionsUser({ conversation, mentions, text }) {
     const { address } = client();
     const nickname = ownMember(conversation)?.nickname ?? nameOf(address);
-    return text.includes(nickname) || mentions.some((mention) => mention.address === address || mention.nickname === nickname);
+    return (
+        text.includes(nickname) ||
+        mentions.some((mention) => mention.address === address || mention.nickname === nickname)
+    );
 }
 
 /** @param {string} title @param {NotificationOptions & {renotify?: boolean}} options */
@@ -27,7 +30,8 @@ async function notify(title, options) {
     await inTurn(async (worker) => {
         await worker.showNotification(title, { icon: 'icon.png', ...options });
         // Safari does not replace a notification by its tag. Chromium can lose the new one if the old one is closed first.
-        for (const shown of await worker.getNotifications({ tag: options.tag })) if (shown.body !== options.body) shown.close();
+        for (const shown of await worker.getNotifications({ tag: options.tag }))
+            if (shown.body !== options.body) shown.close();
     });
 }
 
@@ -39,7 +43,12 @@ async function notifyOfMessage(message) {
 
     const { text } = previewOf(message);
     const body = isGroup ? `${authorOf(message).name}: ${text}` : text;
-    await notify(nameOf(address, name), { body, tag: address, renotify: true, data: { jid: address, isRoom: isGroup } });
+    await notify(nameOf(address, name), {
+        body,
+        tag: address,
+        renotify: true,
+        data: { jid: address, isRoom: isGroup },
+    });
 }
 
 function watchInvitations() {
@@ -71,18 +80,31 @@ function watchContactRequests() {
 }
 
 export function useNotifications() {
-    useLayoutEffect(() => client().onMessage((message) => notifyOfMessage(message).catch(console.warn)), []);
-    useLayoutEffect(() => client().onRetraction((chat) => closeNotifications(chat).catch(console.warn)), []);
+    useLayoutEffect(
+        () => client().onMessage((message) => notifyOfMessage(message).catch(console.warn)),
+        [],
+    );
+    useLayoutEffect(
+        () => client().onRetraction((chat) => closeNotifications(chat).catch(console.warn)),
+        [],
+    );
     useLayoutEffect(watchInvitations, []);
     useLayoutEffect(watchContactRequests, []);
-    const { value: permission } = useLoaded(() => navigator.permissions.query({ name: 'notifications' }), []);
+    const { value: permission } = useLoaded(
+        () => navigator.permissions.query({ name: 'notifications' }),
+        [],
+    );
     useEvent(permission, 'change', () => subscribeToPush().catch(console.warn));
 }
 
 export function useUnreadBadge() {
     const conversations = useLive(client().conversations) ?? [];
-    const unanswered = useLive(client().groups.invitations).length + useLive(client().people.requests).length;
-    const count = conversations.reduce((sum, { muted, unread }) => sum + (muted ? 0 : unread), unanswered);
+    const unanswered =
+        useLive(client().groups.invitations).length + useLive(client().people.requests).length;
+    const count = conversations.reduce(
+        (sum, { muted, unread }) => sum + (muted ? 0 : unread),
+        unanswered,
+    );
     // Ordinary effects wait for a frame, which a background tab does not draw.
     useLayoutEffect(() => {
         document.title = count > 0 ? `(${count > 99 ? '99+' : count}) ${texts.title}` : texts.title;

@@ -22,7 +22,9 @@ let turn = Promise.resolve();
  * @param {(worker: ServiceWorkerRegistration) => Promise<void>} work
  */
 export function inTurn(work) {
-    const done = turn.then(() => workerReady).then((worker) => worker?.getNotifications && work(worker));
+    const done = turn
+        .then(() => workerReady)
+        .then((worker) => worker?.getNotifications && work(worker));
     turn = done.catch(() => {});
     return done;
 }
@@ -41,7 +43,8 @@ async function subscribe() {
     if ('serviceWorker' in navigator && !worker) return 'notifyUntrusted';
     const manager = worker?.pushManager;
     // Safari on iOS offers push only to pages on the home screen.
-    if (!manager) return 'standalone' in navigator && !navigator.standalone ? 'install' : 'notifyFailed';
+    if (!manager)
+        return 'standalone' in navigator && !navigator.standalone ? 'install' : 'notifyFailed';
     if (Notification.permission === 'denied') return 'notifyDenied';
     if (Notification.permission === 'default') return 'notify';
 
@@ -77,7 +80,8 @@ async function removeClassicRegistration() {
 /** @param {string} [chat] Without it, all notifications are closed. */
 export function closeNotifications(chat) {
     return inTurn(async (worker) => {
-        for (const shown of await worker.getNotifications()) if (!chat || shown.data?.jid === chat) shown.close();
+        for (const shown of await worker.getNotifications())
+            if (!chat || shown.data?.jid === chat) shown.close();
     });
 }
 

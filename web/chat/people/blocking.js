@@ -10,14 +10,20 @@ const PAGES_MAX = 20;
 
 /** The server holds back new messages of a blocked nickname, but a group's history has them. @param {Message} message */
 export function hasBlockedNickname({ conversation, nickname, isOwn }) {
-    return !isOwn && Boolean(nickname) && client().people.blocked.get().includes(`${conversation}/${nickname}`);
+    return (
+        !isOwn &&
+        Boolean(nickname) &&
+        client().people.blocked.get().includes(`${conversation}/${nickname}`)
+    );
 }
 
 /** The address of the latest writer with this nickname. @param {string} group @param {string} nickname */
 async function writerWith(group, nickname) {
     const timeline = client().conversation(group).timeline();
     try {
-        await new Promise((resolve) => timeline.subscribe(({ isLoading }) => isLoading || resolve(undefined)));
+        await new Promise((resolve) =>
+            timeline.subscribe(({ isLoading }) => isLoading || resolve(undefined)),
+        );
         for (let page = 1; ; page++) {
             const { messages, hasOlder } = timeline.get();
             const latest = messages.filter((message) => message.nickname === nickname).at(-1);
@@ -36,7 +42,10 @@ async function personBehind(entry) {
 
     // The list of members has the nicknames of those who are present, but of few others.
     const members = await client().groups.members(group);
-    return members.find((member) => member.nickname === nickname)?.address ?? writerWith(group, nickname);
+    return (
+        members.find((member) => member.nickname === nickname)?.address ??
+        writerWith(group, nickname)
+    );
 }
 
 /**

@@ -19,7 +19,9 @@ export const showContactInfo = (address) =>
 
 /** @param {string} address */
 export function confirmBlock(address) {
-    confirmAction(texts.block, fill(texts.blockHint, { name: nameOf(address) }), () => client().people.block(address));
+    confirmAction(texts.block, fill(texts.blockHint, { name: nameOf(address) }), () =>
+        client().people.block(address),
+    );
 }
 
 /** @param {{address: string}} props */
@@ -29,7 +31,8 @@ function Details({ address }) {
     const isBlocked = useLive(people.blocked).includes(address);
     const rename = (/** @type {Profile} */ { name }) => people.add(address, name);
     const add = () => attempt(people.add(address), texts.requestSent);
-    const remove = () => confirmAction(texts.removeContact, texts.removeContactHint, () => people.remove(address));
+    const remove = () =>
+        confirmAction(texts.removeContact, texts.removeContactHint, () => people.remove(address));
     return html`
         <${ProfileCard} address=${address} name=${contact?.name} onName=${contact && rename} />
         <div class="section">

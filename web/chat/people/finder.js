@@ -18,8 +18,14 @@ export const SEARCH_DELAY_MS = 250;
 /** Contacts and open chats match at once, also offline. The server's results follow. @param {string} query */
 export function usePeople(query) {
     const { people, conversations } = client();
-    const chats = (conversations.get() ?? []).filter(({ isGroup, address }) => !isGroup && isAddress(address));
-    const { value = [], isLoading } = useLoaded(() => people.find(query), [query], query ? SEARCH_DELAY_MS : 0);
+    const chats = (conversations.get() ?? []).filter(
+        ({ isGroup, address }) => !isGroup && isAddress(address),
+    );
+    const { value = [], isLoading } = useLoaded(
+        () => people.find(query),
+        [query],
+        query ? SEARCH_DELAY_MS : 0,
+    );
     const matching = [...useLive(people.contacts), ...chats, ...value].filter(({ address, name }) =>
         matchesName(`${nameOf(address, name)} ${address.split('@')[0]}`, query),
     );
@@ -32,7 +38,9 @@ export function usePeople(query) {
 
     /** @type {Found[]} */
     const found = [...names].map(([address, name]) => ({ address, name }));
-    found.sort((one, other) => (one.name ?? one.address).localeCompare(other.name ?? other.address));
+    found.sort((one, other) =>
+        (one.name ?? one.address).localeCompare(other.name ?? other.address),
+    );
     return { found, isLoading };
 }
 
@@ -42,13 +50,15 @@ export function PeopleList({ people, onOpen }) {
     return html`
         <h3>${texts.people}</h3>
         <ul aria-label=${texts.people} onClick=${onOpen}>
-            ${people.map(({ address, name }) => html`
+            ${people.map(
+                ({ address, name }) => html`
                 <li key=${address}>
                     <button class="row" onClick=${() => openChat(address)}>
                         <${Person} address=${address} name=${name} />
                     </button>
                 </li>
-            `)}
+            `,
+            )}
         </ul>
     `;
 }
@@ -62,11 +72,14 @@ export function NobodyFound({ query, isLoading, onTry }) {
     const address = `${asUsername(typedAddress(query))}@${domainOf(client().address)}`;
     return html`
         <${Placeholder} icon="Search" text=${query ? texts.nobodyFound : texts.typeName}>
-            ${isAddress(address) && html`
+            ${
+                isAddress(address) &&
+                html`
                 <button type="button" class="button" onClick=${() => onTry(address)}>
                     ${fill(texts.tryAddress, { address })}
                 </button>
-            `}
+            `
+            }
         <//>
     `;
 }
@@ -79,38 +92,57 @@ export function NobodyFound({ query, isLoading, onTry }) {
  * @param {readonly Found[]} [props.suggested] They are offered before the people.
  * @param {string} [props.label]
  */
-export function PeoplePicker({ selected, onChange, excluded = [], suggested = [], label = texts.members }) {
+export function PeoplePicker({
+    selected,
+    onChange,
+    excluded = [],
+    suggested = [],
+    label = texts.members,
+}) {
     const [query, setQuery] = useState('');
     const { found, isLoading } = usePeople(query.trim());
-    const first = suggested.filter(({ address, name }) => matchesName(nameOf(address, name), query.trim()));
-    const others = found.filter((person) => !first.some(({ address }) => address === person.address));
+    const first = suggested.filter(({ address, name }) =>
+        matchesName(nameOf(address, name), query.trim()),
+    );
+    const others = found.filter(
+        (person) => !first.some(({ address }) => address === person.address),
+    );
     const offered = [...first, ...others].filter(({ address }) => !excluded.includes(address));
-    const isSelected = (/** @type {Found} */ person) => selected.some(({ address }) => address === person.address);
+    const isSelected = (/** @type {Found} */ person) =>
+        selected.some(({ address }) => address === person.address);
 
     /** @param {Found} person */
     function toggle(person) {
-        onChange(isSelected(person) ? selected.filter(({ address }) => address !== person.address) : [...selected, person]);
+        onChange(
+            isSelected(person)
+                ? selected.filter(({ address }) => address !== person.address)
+                : [...selected, person],
+        );
         setQuery('');
     }
 
     return html`
         <${SearchField} label=${texts.nameOrUsername} value=${query} onChange=${setQuery} />
         <div class="picker" role="group" aria-label=${label}>
-            ${offered.map((person) => html`
+            ${offered.map(
+                (person) => html`
                 <label key=${person.address} class="row">
                     <${Person} ...${person} detail=${person.isGroup ? texts.group : undefined} />
                     <input type="checkbox" checked=${isSelected(person)} onChange=${() => toggle(person)} />
                 </label>
-            `)}
+            `,
+            )}
             ${offered.length === 0 && html`<${NobodyFound} query=${query} isLoading=${isLoading} onTry=${setQuery} />`}
         </div>
         <div class="chips">
-            ${selected.map((person) => html`
+            ${selected.map(
+                (person) => html`
                 <button type="button" class="chip" onClick=${() => toggle(person)}>
                     ${nameOf(person.address, person.name)}
                     <${Icon} name="X" label=${texts.remove} />
                 </button>
-            `)}
+            `,
+            )}
         </div>
     `;
 }

@@ -28,9 +28,14 @@ export function showInvitation(group) {
 /** @param {string} preferred */
 async function groupsToInviteTo(preferred) {
     const { conversations, groups } = client();
-    const local = conversations.get()?.filter(({ address, isGroup, left }) => isGroup && !left && isLocal(address)) ?? [];
+    const local =
+        conversations
+            .get()
+            ?.filter(({ address, isGroup, left }) => isGroup && !left && isLocal(address)) ?? [];
     const recent = local.slice(0, GROUPS_MAX).map(({ address }) => address);
-    const rights = await Promise.all(recent.map((address) => groups.rights(address).catch(console.warn)));
+    const rights = await Promise.all(
+        recent.map((address) => groups.rights(address).catch(console.warn)),
+    );
     return local.filter(({ address }, index) => address === preferred || rights[index]?.mayInvite);
 }
 
@@ -38,15 +43,20 @@ async function groupsToInviteTo(preferred) {
 function Invitation({ group = '' }) {
     const [link, setLink] = useState('');
     const [chosen, choose] = useState(group);
-    const { value: groups = group ? [summaryOf(group)] : [] } = useLoaded(() => groupsToInviteTo(group), []);
-    if (link)
-        return html`<${InvitationLink} url=${link} />`;
+    const { value: groups = group ? [summaryOf(group)] : [] } = useLoaded(
+        () => groupsToInviteTo(group),
+        [],
+    );
+    if (link) return html`<${InvitationLink} url=${link} />`;
 
-    const create = async () => setLink(await client().people.invitationLink({ group: chosen || undefined }));
+    const create = async () =>
+        setLink(await client().people.invitationLink({ group: chosen || undefined }));
     return html`
         <${Form} action=${texts.createLink} errors=${{ 'not-allowed': 'inviteFailed' }} onSubmit=${create}>
             <p>${texts.inviteHint}</p>
-            ${groups.length > 0 && html`
+            ${
+                groups.length > 0 &&
+                html`
                 <label class="field">
                     ${texts.alsoAddTo}
                     <select
@@ -57,7 +67,8 @@ function Invitation({ group = '' }) {
                         ${groups.map(({ address, name }) => html`<option value=${address}>${nameOf(address, name)}</option>`)}
                     </select>
                 </label>
-            `}
+            `
+            }
         <//>
     `;
 }
@@ -72,12 +83,15 @@ function InvitationLink({ url }) {
             <p>${texts.sendLink}</p>
             <p class="invitation">${url}</p>
             <div class="buttons">
-                ${'share' in navigator && html`
+                ${
+                    'share' in navigator &&
+                    html`
                     <button class="button" onClick=${share}>
                         <${Icon} name="Share2" />
                         ${texts.share}
                     </button>
-                `}
+                `
+                }
                 <button ref=${copyButton} class="button primary" onClick=${() => copyText(url)}>
                     <${Icon} name="Copy" />
                     ${texts.copyLink}

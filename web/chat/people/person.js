@@ -31,7 +31,9 @@ export function Person({ address = '', name: known, detail = address, isGroup })
 
 /** Cuts the central square out of a photo, and makes it small enough for a profile. @param {File} file */
 async function squarePicture(file) {
-    const image = await decodePicture(file).catch(() => Promise.reject(new ExplainedError(texts.notAPicture)));
+    const image = await decodePicture(file).catch(() =>
+        Promise.reject(new ExplainedError(texts.notAPicture)),
+    );
     const context = newCanvas(PICTURE_PIXELS, PICTURE_PIXELS);
     context.fillStyle = 'white';
     context.fillRect(0, 0, PICTURE_PIXELS, PICTURE_PIXELS);
@@ -54,7 +56,8 @@ async function squarePicture(file) {
 /** @param {string} current @param {SaveProfile} save */
 function askForName(current, save) {
     showDialog(texts.changeName, (close) => {
-        const submit = (/** @type {{name: string}} */ { name }) => save({ name: name.trim() }).then(close);
+        const submit = (/** @type {{name: string}} */ { name }) =>
+            save({ name: name.trim() }).then(close);
         return html`
             <${Form} action=${texts.save} onCancel=${close} onSubmit=${submit}>
                 <${NameField} label=${texts.name} defaultValue=${current} />
@@ -67,12 +70,15 @@ function askForName(current, save) {
 export function ProfileCard({ address, name: known, isGroup, onName, onPicture }) {
     const name = useName(address, known);
     /** @param {File[]} files */
-    const setPicture = ([file]) => attempt(squarePicture(file).then((picture) => onPicture?.({ picture })));
+    const setPicture = ([file]) =>
+        attempt(squarePicture(file).then((picture) => onPicture?.({ picture })));
     return html`
         <div class="profile-card">
             <div class="portrait">
                 <${Avatar} address=${address} name=${name} isGroup=${isGroup} size="large" />
-                ${onPicture && html`
+                ${
+                    onPicture &&
+                    html`
                     <${FileButton}
                         icon="Camera"
                         look="primary"
@@ -80,7 +86,8 @@ export function ProfileCard({ address, name: known, isGroup, onName, onPicture }
                         accept="image/*"
                         onFiles=${setPicture}
                     />
-                `}
+                `
+                }
             </div>
             <div class="profile-name">
                 <bdi>${name}</bdi>

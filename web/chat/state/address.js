@@ -30,7 +30,8 @@ export function asUsername(typed) {
 }
 
 /** Whether the address belongs to the user's host or one of its services. @param {string} address */
-export const isLocal = (address) => `.${domainOf(address)}`.endsWith(`.${domainOf(client().address)}`);
+export const isLocal = (address) =>
+    `.${domainOf(address)}`.endsWith(`.${domainOf(client().address)}`);
 
 /** Stands in for a missing name. @param {string} address */
 export function shortAddress(address) {

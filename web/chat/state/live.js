@@ -58,7 +58,9 @@ export function useEvent(target, name, listener) {
  */
 export function useLoaded(load, inputs, delay = 0) {
     const request = useMemo(() => Symbol(), inputs);
-    const [answer, setAnswer] = useState(/** @type {{request?: symbol, value?: T, error?: unknown}} */ ({}));
+    const [answer, setAnswer] = useState(
+        /** @type {{request?: symbol, value?: T, error?: unknown}} */ ({}),
+    );
     useLayoutEffect(() => {
         let isCurrent = true;
         const timer = setTimeout(async () => {

@@ -9,17 +9,23 @@ import { client, perAddress, summaryOf } from './session.js';
 /** @import { GroupRights, Member, MemberRights, Message } from '../../client/api.js' */
 
 export const membersOf = perAddress(() => liveValue(/** @type {(Member & MemberRights)[]} */ ([])));
-export const rightsOf = perAddress(() => liveValue(/** @type {GroupRights | undefined} */ (undefined)));
+export const rightsOf = perAddress(() =>
+    liveValue(/** @type {GroupRights | undefined} */ (undefined)),
+);
 
 /** @param {string} group */
 export async function loadMembers(group) {
-    const [members, rights] = await Promise.all([client().groups.members(group), client().groups.rights(group)]);
+    const [members, rights] = await Promise.all([
+        client().groups.members(group),
+        client().groups.rights(group),
+    ]);
     rightsOf(group).set(rights);
     membersOf(group).set(members);
 }
 
 /** @param {Member} member */
-export const memberName = ({ name, nickname, address }) => name || nickname || nameOf(address ?? '');
+export const memberName = ({ name, nickname, address }) =>
+    name || nickname || nameOf(address ?? '');
 
 /** @param {Member} member */
 export const isSelf = (member) => member.address === client().address;
@@ -40,11 +46,15 @@ export function obstacleIn(address) {
 /** A remote group can claim any address for its senders, so those keep their nicknames. @param {Message} message */
 export function authorOf({ conversation, sender, nickname, isOwn }) {
     if (isOwn) return { name: texts.you, address: client().address };
-    if (!nickname) return { name: nameOf(conversation, summaryOf(conversation).name), address: conversation };
+    if (!nickname)
+        return { name: nameOf(conversation, summaryOf(conversation).name), address: conversation };
     if (!sender || !isLocal(conversation)) return { name: nameInGroup(conversation, nickname) };
 
     const members = membersOf(conversation).get();
-    return { name: members.find(({ address }) => address === sender)?.name || nickname, address: sender };
+    return {
+        name: members.find(({ address }) => address === sender)?.name || nickname,
+        address: sender,
+    };
 }
 
 /** Previews, reactions and typing notices have only a nickname. @param {string} group @param {string} nickname */

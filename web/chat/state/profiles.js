@@ -6,7 +6,9 @@ import { client, perAddress } from './session.js';
 
 /** @import { Profile } from '../../client/api.js' */
 
-export const profileOf = perAddress(() => liveValue(/** @type {Profile & {url?: string, isLoaded?: boolean}} */ ({})));
+export const profileOf = perAddress(() =>
+    liveValue(/** @type {Profile & {url?: string, isLoaded?: boolean}} */ ({})),
+);
 
 /** The library caches profiles, so this is cheap to repeat. @param {string} address */
 export async function loadProfile(address) {
@@ -15,7 +17,11 @@ export async function loadProfile(address) {
     const { name, picture, url, isLoaded } = shown.get();
     if (isLoaded && loaded.name === name && loaded.picture === picture) return;
 
-    shown.set({ ...loaded, isLoaded: true, url: loaded.picture && URL.createObjectURL(loaded.picture) });
+    shown.set({
+        ...loaded,
+        isLoaded: true,
+        url: loaded.picture && URL.createObjectURL(loaded.picture),
+    });
     if (url) URL.revokeObjectURL(url);
 }
 
@@ -27,7 +33,9 @@ export function contactOf(address) {
 
 /** @param {string} address @param {string} [known] A name that came with the address. */
 export function nameOf(address, known) {
-    return known || contactOf(address)?.name || profileOf(address).get().name || shortAddress(address);
+    return (
+        known || contactOf(address)?.name || profileOf(address).get().name || shortAddress(address)
+    );
 }
 
 /** @param {string} address @param {string} [known] */

@@ -5,7 +5,9 @@ import { liveValue, useLive } from './live.js';
 
 /** @import { Chat, ConversationSummary } from '../../client/api.js' */
 
-export const session = liveValue(/** @type {{chat: Chat, isTrusted: boolean} | undefined} */ (undefined));
+export const session = liveValue(
+    /** @type {{chat: Chat, isTrusted: boolean} | undefined} */ (undefined),
+);
 
 export function client() {
     const current = session.get();

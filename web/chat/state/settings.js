@@ -5,7 +5,12 @@
  * @type {{domain: string | null, registration: boolean, sign_in: string | null, uploads: string[], encryption?: boolean,
  *     omemo?: unknown}}
  */
-export const serverSettings = { domain: location.hostname, registration: false, sign_in: null, uploads: [] };
+export const serverSettings = {
+    domain: location.hostname,
+    registration: false,
+    sign_in: null,
+    uploads: [],
+};
 
 export const SOCKET_URL = new URL('../ws', location.href).href.replace(/^http/, 'ws');
 
@@ -23,5 +28,7 @@ export const settingsLoaded = loadSettings();
 /** Whether a file can be loaded without telling another site about the user. @param {string} url */
 export function isOwnSite(url) {
     const stored = url.replace(/^aesgcm:/i, 'https:');
-    return [location.origin, ...serverSettings.uploads].some((origin) => stored.startsWith(`${origin}/`));
+    return [location.origin, ...serverSettings.uploads].some((origin) =>
+        stored.startsWith(`${origin}/`),
+    );
 }

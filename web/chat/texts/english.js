@@ -60,7 +60,8 @@ export const ENGLISH = {
     badUsername: 'Choose a username without spaces or special characters.',
     weakPassword: 'This was not accepted. Try a longer password or another username.',
     loginEnded: 'This device was logged out. Please log in again.',
-    privacy: 'Messages are encrypted in transit. The server can read them, unless the chat shows a lock.',
+    privacy:
+        'Messages are encrypted in transit. The server can read them, unless the chat shows a lock.',
     classic: 'More languages (classic chat)',
     licences: 'Licences',
     profile: 'Your profile',
@@ -71,7 +72,8 @@ export const ENGLISH = {
     nameKept: 'Only an administrator can change your name.',
     notAPicture: 'This picture cannot be read. Try a JPEG or PNG file.',
     logOut: 'Log out',
-    logOutHint: 'Your chats are removed from this browser. They will be back when you log in again.',
+    logOutHint:
+        'Your chats are removed from this browser. They will be back when you log in again.',
     logOutUnsent: 'You have unsent messages ({count}). They will be lost if you log out now.',
 
     // Notifications
@@ -79,7 +81,8 @@ export const ENGLISH = {
     notifyFailed: 'This browser cannot notify you while the chat is closed.',
     notifyDenied: 'Notifications are blocked in this browser’s settings for the site.',
     notifyUntrusted: 'Notifications need a browser that trusts this server’s certificate.',
-    install: 'For notifications, choose Share, then Add to Home Screen. Log in there with the username “{name}”.',
+    install:
+        'For notifications, choose Share, then Add to Home Screen. Log in there with the username “{name}”.',
     noPush: 'Notifications need an open page until an administrator turns on Web Push.',
 
     // The list
@@ -104,7 +107,8 @@ export const ENGLISH = {
     markRead: 'Mark as read',
     markUnread: 'Mark as unread',
     deleteChat: 'Delete chat',
-    deleteChatHint: 'The chat “{name}” will be deleted on all your devices, for good. Others keep their copy.',
+    deleteChatHint:
+        'The chat “{name}” will be deleted on all your devices, for good. Others keep their copy.',
     search: 'Search',
     searchChat: 'Search this chat',
     nothingFound: 'Nothing found. To find a message, type whole words.',
@@ -136,7 +140,8 @@ export const ENGLISH = {
     blockedPeople: 'Blocked',
     youBlocked: 'You have blocked this person.',
     report: 'Report and block',
-    reportQuestion: 'Your administrators will see this message and your address. Its sender will be blocked.',
+    reportQuestion:
+        'Your administrators will see this message and your address. Its sender will be blocked.',
     reported: 'The report was sent.',
     abuse: 'Abuse or harassment',
     spam: 'Spam',
@@ -174,7 +179,8 @@ export const ENGLISH = {
     makeAdmin: 'Make admin',
     dismissAdmin: 'Remove as admin',
     makeOwner: 'Make owner',
-    makeOwnerHint: '{name} will have the same rights as you, and can also remove you or delete the group.',
+    makeOwnerHint:
+        '{name} will have the same rights as you, and can also remove you or delete the group.',
     muteMember: 'Stop from writing',
     allowWriting: 'Allow to write',
     removeMember: 'Remove from group',
@@ -196,7 +202,8 @@ export const ENGLISH = {
     privateGroup: 'Only invited people can join',
     publicGroup: 'Anybody with the address can join',
     makePublic: 'Make group public',
-    makePublicHint: 'Anybody with the address can then join, and read earlier messages. Only mentions will notify.',
+    makePublicHint:
+        'Anybody with the address can then join, and read earlier messages. Only mentions will notify.',
     makePrivate: 'Make group private',
     makePrivateHint: 'People who joined while the group was public may need a new invitation.',
 
@@ -205,7 +212,8 @@ export const ENGLISH = {
     messages: 'Messages',
     sayHello: 'No messages yet. Say hello!',
     historyOffline: 'Earlier messages will appear when the connection is back.',
-    noHistory: 'Earlier messages are not available. New ones may be gone after you reload this page.',
+    noHistory:
+        'Earlier messages are not available. New ones may be gone after you reload this page.',
     loadMore: 'Load more messages',
     unreadMessages: 'Unread messages',
     manyUnread: 'Your latest 100 unread messages',
@@ -270,10 +278,12 @@ export const ENGLISH = {
     // Encryption
     encryption: 'Encryption',
     endToEnd: 'End-to-end encrypted',
-    unreadableEarlier: 'It was not encrypted for this browser. A browser cannot read what was sent before you logged in there.',
+    unreadableEarlier:
+        'It was not encrypted for this browser. A browser cannot read what was sent before you logged in there.',
     unreadableFailed: 'It could not be decrypted. Ask the sender to send it again.',
     unreadableUntrusted: 'To read future ones, log in with “This is a trusted device” turned on.',
-    unreadableUnavailable: 'Encryption could not start in this browser. Reload the page, or use an app.',
+    unreadableUnavailable:
+        'Encryption could not start in this browser. Reload the page, or use an app.',
     unreadableOff:
         'Encryption is turned off on this server. The sender has to turn off OMEMO (the lock) for this chat in their app.',
     unreadableClassic: 'On this server, use the classic chat or an app for encrypted messages.',
@@ -283,22 +293,29 @@ export const ENGLISH = {
     sendUnencrypted: 'Send unencrypted',
     cannotEncryptHere:
         'The chat “{name}” is encrypted, but this browser cannot encrypt. The server can read what you send from here.',
-    reactionsUnencrypted: 'Reactions cannot be encrypted. The server can see the emoji that you choose in this chat.',
-    forwardUnencrypted: 'This message is encrypted, but the chat “{name}” is not. The server can read the copy.',
+    reactionsUnencrypted:
+        'Reactions cannot be encrypted. The server can see the emoji that you choose in this chat.',
+    forwardUnencrypted:
+        'This message is encrypted, but the chat “{name}” is not. The server can read the copy.',
     cannotEncrypt: 'This cannot be encrypted here.',
     missingKeys: 'Missing keys',
     somebodyWithoutKeys: 'Somebody in this chat has no trusted keys.',
     withoutKeys: '{names} cannot read encrypted messages.',
-    withoutKeysHint: 'They need to log in with an app or on a trusted device, and you need to trust its key.',
+    withoutKeysHint:
+        'They need to log in with an app or on a trusted device, and you need to trust its key.',
     sendToOthers: 'Send to the others',
     turnOffAndSend: 'Turn off encryption and send',
     turnOff: 'Turn off encryption',
-    turnOffHint: 'The server can then read what you send from this browser. The next encrypted message here turns it on again.',
+    turnOffHint:
+        'The server can then read what you send from this browser. The next encrypted message here turns it on again.',
     turnOn: 'Turn on encryption',
     chatEncrypted: 'Your messages and files in this chat are end-to-end encrypted.',
-    chatUnencrypted: 'This chat is not end-to-end encrypted. It will be once somebody encrypts here with an app.',
-    newBrowserHint: 'A browser can read only the encrypted messages that were sent since you logged in there.',
-    compareHint: 'To verify a device, compare its fingerprint with the one that it shows itself, in person or in a call.',
+    chatUnencrypted:
+        'This chat is not end-to-end encrypted. It will be once somebody encrypts here with an app.',
+    newBrowserHint:
+        'A browser can read only the encrypted messages that were sent since you logged in there.',
+    compareHint:
+        'To verify a device, compare its fingerprint with the one that it shows itself, in person or in a call.',
     yourDevices: 'Your devices',
     thisBrowser: 'This browser',
     noKeys: 'No device has keys.',
@@ -314,7 +331,8 @@ export const ENGLISH = {
     newDevice: '{name} has a new device.',
     ownNewDevice: 'Your account has a new device.',
     changedKey: 'A device of {name} has changed its key. It gets no messages until you verify it.',
-    ownChangedKey: 'One of your devices has changed its key. It gets no messages until you verify it.',
+    ownChangedKey:
+        'One of your devices has changed its key. It gets no messages until you verify it.',
     logOutEncrypted:
         'Logging out deletes this browser’s keys. It can never read your earlier encrypted messages again, ' +
         'even after you log in. Your other chats will be back.',

@@ -4,7 +4,10 @@ import { ENGLISH } from './english.js';
 
 const LANGUAGES = ['en', 'de', 'es', 'fr', 'zh'];
 
-export const LOCALE = navigator.languages.find((tag) => LANGUAGES.includes(tag.split('-')[0]) && !tag.includes('@')) ?? 'en';
+export const LOCALE =
+    navigator.languages.find(
+        (tag) => LANGUAGES.includes(tag.split('-')[0]) && !tag.includes('@'),
+    ) ?? 'en';
 export const LANGUAGE = LOCALE.split('-')[0];
 export const texts = { ...ENGLISH };
 
@@ -25,6 +28,11 @@ export const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, key) => Str
 
 /** @param {number} bytes */
 export function sizeText(bytes) {
-    const [unit, size] = bytes < 1e6 ? ['kilobyte', Math.ceil(bytes / 1e3)] : ['megabyte', bytes / 1e6];
-    return size.toLocaleString(LOCALE, { style: 'unit', unit, maximumFractionDigits: size < 10 ? 1 : 0 });
+    const [unit, size] =
+        bytes < 1e6 ? ['kilobyte', Math.ceil(bytes / 1e3)] : ['megabyte', bytes / 1e6];
+    return size.toLocaleString(LOCALE, {
+        style: 'unit',
+        unit,
+        maximumFractionDigits: size < 10 ? 1 : 0,
+    });
 }

@@ -37,7 +37,9 @@ export function dayName(time, dateFormat = LONG_DATE) {
 }
 
 /** @param {number} time */
-export const listTime = (time) => (daysAgo(time) === 0 ? clockTime(time) : dayName(time, SHORT_DATE));
+export const listTime = (time) =>
+    daysAgo(time) === 0 ? clockTime(time) : dayName(time, SHORT_DATE);
 
 /** @param {number} seconds */
-export const minutesAndSeconds = (seconds) => `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`;
+export const minutesAndSeconds = (seconds) =>
+    `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`;

@@ -10,7 +10,10 @@ const HUES = [8, 32, 95, 165, 198, 225, 268, 325];
 
 /** @param {string} text */
 export function hueOf(text) {
-    const hash = [...text].reduce((sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521, 0);
+    const hash = [...text].reduce(
+        (sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521,
+        0,
+    );
     return { '--hue': String(HUES[hash % HUES.length]) };
 }
 
@@ -27,12 +30,16 @@ export function Avatar({ address = '', name, isGroup, size }) {
     const isOffline = useLive(client().status).state === 'offline';
     useEffect(() => {
         if (isOffline || !address || !element.current) return;
-        const observer = new IntersectionObserver((entries) => entries.at(-1)?.isIntersecting && loadProfile(address));
+        const observer = new IntersectionObserver(
+            (entries) => entries.at(-1)?.isIntersecting && loadProfile(address),
+        );
         observer.observe(element.current);
         return () => observer.disconnect();
     }, [address, isOffline]);
 
-    const substitute = isGroup ? html`<${Icon} name="Users" />` : html`<span data-initials=${initials(name)}></span>`;
+    const substitute = isGroup
+        ? html`<${Icon} name="Users" />`
+        : html`<span data-initials=${initials(name)}></span>`;
     return html`
         <span ref=${element} class="avatar ${size ?? ''}" style=${hueOf(address || name)} aria-hidden="true">
             ${url ? html`<img src=${url} alt="" />` : substitute}

@@ -35,8 +35,7 @@ export function ActionRow({ icon, label, isDanger, ...attributes }) {
         <${Icon} name=${icon} />
         <span>${label}</span>
     `;
-    if (attributes.href)
-        return html`<a class="action" ...${attributes}>${content}</a>`;
+    if (attributes.href) return html`<a class="action" ...${attributes}>${content}</a>`;
     return html`<button type="button" class=${classes('action', { danger: isDanger })} ...${attributes}>${content}</button>`;
 }
 

@@ -25,13 +25,16 @@ export function ConnectionNotice() {
     const isOffline = useIsOffline();
     return html`
         <div class="connection" role="status">
-            ${isOffline && html`
+            ${
+                isOffline &&
+                html`
                 <div class="note warning">
                     <${Icon} name="WifiOff" />
                     <p>${texts.offline}</p>
                     <button class="link" onClick=${client().reconnect}>${texts.reconnect}</button>
                 </div>
-            `}
+            `
+            }
         </div>
     `;
 }

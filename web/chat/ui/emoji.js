@@ -19,11 +19,24 @@ const RESULTS_MAX = 160;
 const STORAGE_KEY = 'eiderEmoji';
 /** After the recent ones, in the order of the data. */
 const TABS = /** @type {const} */ ([
-    ['recent', '🕘'], ['smileys', '😀'], ['gestures', '👍'], ['nature', '🐻'], ['food', '🍎'],
-    ['activities', '⚽'], ['travel', '🚗'], ['objects', '💡'], ['symbols', '🔣'], ['flags', '🏁'],
+    ['recent', '🕘'],
+    ['smileys', '😀'],
+    ['gestures', '👍'],
+    ['nature', '🐻'],
+    ['food', '🍎'],
+    ['activities', '⚽'],
+    ['travel', '🚗'],
+    ['objects', '💡'],
+    ['symbols', '🔣'],
+    ['flags', '🏁'],
 ]);
 const TONES = ['✋', '✋🏻', '✋🏼', '✋🏽', '✋🏾', '✋🏿'];
-const moveFocus = arrowKeys('button', { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -COLUMNS, ArrowDown: COLUMNS });
+const moveFocus = arrowKeys('button', {
+    ArrowLeft: -1,
+    ArrowRight: 1,
+    ArrowUp: -COLUMNS,
+    ArrowDown: COLUMNS,
+});
 
 /** @type {Entry[][] | undefined} */
 let catalogue;
@@ -32,12 +45,17 @@ let habits;
 session.subscribe(() => (habits = undefined));
 
 async function loadCatalogue() {
-    return (catalogue ??= /** @type {Entry[][]} */ (await (await fetch(`vendor/emoji-${LANGUAGE}.json`)).json()));
+    return (catalogue ??= /** @type {Entry[][]} */ (
+        await (await fetch(`vendor/emoji-${LANGUAGE}.json`)).json()
+    ));
 }
 
 function currentHabits() {
-    const stored = () => session.get()?.isTrusted && JSON.parse(localStorage.getItem(STORAGE_KEY) ?? 'null');
-    return (habits ??= /** @type {NonNullable<typeof habits>} */ (stored() || { recent: [], tone: 0 }));
+    const stored = () =>
+        session.get()?.isTrusted && JSON.parse(localStorage.getItem(STORAGE_KEY) ?? 'null');
+    return (habits ??= /** @type {NonNullable<typeof habits>} */ (
+        stored() || { recent: [], tone: 0 }
+    ));
 }
 
 /** @param {Partial<NonNullable<typeof habits>>} changes */
@@ -51,7 +69,10 @@ export const forgetEmoji = () => localStorage.removeItem(STORAGE_KEY);
 /** Those with the words in their name come first. @param {Entry[]} all @param {string} query */
 function search(all, query) {
     const found = all.filter(([, name, words]) => matchesName(`${name} ${words}`, query));
-    return [...new Set([...found.filter(([, name]) => matchesName(name, query)), ...found])].slice(0, RESULTS_MAX);
+    return [...new Set([...found.filter(([, name]) => matchesName(name, query)), ...found])].slice(
+        0,
+        RESULTS_MAX,
+    );
 }
 
 /** @param {string} label @param {string} sign @param {boolean} isChosen @param {() => void} choose */
@@ -68,7 +89,13 @@ function useTypingOn(field, close) {
     useEvent(window, 'keydown', (event) => {
         const { key, target } = /** @type {KeyboardEvent} */ (event);
         if (/^(Arrow|Tab)/.test(key)) wasClicked.current = false;
-        if (!field || !wasClicked.current || target instanceof HTMLInputElement || !/^(.|Enter|Backspace)$/u.test(key)) return;
+        if (
+            !field ||
+            !wasClicked.current ||
+            target instanceof HTMLInputElement ||
+            !/^(.|Enter|Backspace)$/u.test(key)
+        )
+            return;
         wasClicked.current = false;
         close();
         if (!field.dispatchEvent(new KeyboardEvent('keydown', event))) event.preventDefault();
@@ -88,14 +115,18 @@ function EmojiPicker({ onPick, close, field }) {
 
     const all = tabs?.flat() ?? [];
     const recentEntries = recent.flatMap((one) => all.filter(([emoji]) => emoji === one));
-    const entries = query.trim() ? search(all, query.trim()) : ([recentEntries, ...(tabs ?? [])][selected] ?? []);
+    const entries = query.trim()
+        ? search(all, query.trim())
+        : ([recentEntries, ...(tabs ?? [])][selected] ?? []);
 
     /** @param {Entry} entry */
     function button([plain, name, , ...tones]) {
         const emoji = tones[tone - 1] ?? plain;
         const pick = (/** @type {MouseEvent} */ event) => {
             notePick(event);
-            remember({ recent: [...new Set([plain, ...currentHabits().recent])].slice(0, RECENT_MAX) });
+            remember({
+                recent: [...new Set([plain, ...currentHabits().recent])].slice(0, RECENT_MAX),
+            });
             onPick(emoji, close);
         };
         return html`<button aria-label=${name} title=${name} onClick=${pick}>${emoji}</button>`;

@@ -30,7 +30,9 @@ export function Form({ action, onSubmit, onCancel, errors, isDanger, children })
         if (isBusy) return;
         setBusy(true);
         setProblem('');
-        const values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(event.currentTarget)));
+        const values = /** @type {Record<string, string>} */ (
+            Object.fromEntries(new FormData(event.currentTarget))
+        );
         await onSubmit(values).catch((error) => setProblem(explain(error, errors)));
         setBusy(false);
     }

@@ -40,7 +40,8 @@ export function contextGestures(open) {
         /** @param {PointerEvent} event */
         onPointerDown(event) {
             cancelPress();
-            if (event.pointerType === 'touch') pressTimer = setTimeout(() => open(event), LONG_PRESS_MS);
+            if (event.pointerType === 'touch')
+                pressTimer = setTimeout(() => open(event), LONG_PRESS_MS);
         },
         onPointerUp: cancelPress,
         onPointerCancel: cancelPress,

@@ -14,7 +14,8 @@ const moveFocus = arrowKeys('button', { ArrowUp: -1, ArrowLeft: -1, ArrowDown: 1
 
 /** @param {MouseEvent} event */
 export function pointOf({ type, currentTarget, clientX, clientY }) {
-    if (type !== 'click' || !(currentTarget instanceof HTMLButtonElement)) return { x: clientX, y: clientY };
+    if (type !== 'click' || !(currentTarget instanceof HTMLButtonElement))
+        return { x: clientX, y: clientY };
     const { left, right, top, bottom } = currentTarget.getBoundingClientRect();
     return { x: left > innerWidth / 2 ? right : left, y: top > innerHeight * 0.75 ? top : bottom };
 }

@@ -30,9 +30,11 @@ export function showOverlay(overlay) {
 
 export function Overlays() {
     const overlays = useLive(stack);
-    if (overlays.length === 0)
-        return html`<${Toast} />`;
-    return overlays.map((overlay) => html`<${Modal} key=${overlay} overlay=${overlay} isTop=${overlay === overlays.at(-1)} />`);
+    if (overlays.length === 0) return html`<${Toast} />`;
+    return overlays.map(
+        (overlay) =>
+            html`<${Modal} key=${overlay} overlay=${overlay} isTop=${overlay === overlays.at(-1)} />`,
+    );
 }
 
 /** @param {HTMLElement} element @param {{x: number, y: number}} point */
@@ -61,7 +63,9 @@ function Modal({ overlay, isTop }) {
         if (!isPressedOutside.current) return;
         isPressedOutside.current = false;
         close();
-        const control = overlay.reachable && document.elementFromPoint(clientX, clientY)?.closest(overlay.reachable);
+        const control =
+            overlay.reachable &&
+            document.elementFromPoint(clientX, clientY)?.closest(overlay.reachable);
         if (control instanceof HTMLElement) control.click();
     }
 

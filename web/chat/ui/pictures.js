@@ -21,6 +21,10 @@ export function newCanvas(width, height) {
 /** @param {CanvasRenderingContext2D} context @param {string} type @returns {Promise<Blob>} */
 export function encodePicture({ canvas }, type) {
     return new Promise((resolve, reject) => {
-        canvas.toBlob((blob) => (blob ? resolve(blob) : reject(new Error('The picture is too large.'))), type, 0.85);
+        canvas.toBlob(
+            (blob) => (blob ? resolve(blob) : reject(new Error('The picture is too large.'))),
+            type,
+            0.85,
+        );
     });
 }

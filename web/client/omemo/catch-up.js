@@ -44,7 +44,8 @@ export class CatchUp {
             this.#run = undefined;
             throw error;
         });
-        for (const on of [session.online.on, vault.conversations.subscribe]) on(() => job.schedule());
+        for (const on of [session.online.on, vault.conversations.subscribe])
+            on(() => job.schedule());
     }
 
     /**
@@ -53,7 +54,9 @@ export class CatchUp {
      */
     attempted(connection) {
         const { vault, groups } = this.#base;
-        const addresses = vault.conversations.get().flatMap(({ address }) => (groups.find(address) ? address : []));
+        const addresses = vault.conversations
+            .get()
+            .flatMap(({ address }) => (groups.find(address) ? address : []));
         const key = addresses.sort().join(' ');
         if (this.#run?.connection !== connection || this.#run.groups !== key) {
             const earlier = this.#run?.done.catch(() => {});
@@ -84,11 +87,14 @@ export class CatchUp {
             const waiting = cursors.filter(({ rows }) => rows.length > 0);
             if (waiting.length === 0) break;
 
-            const cursor = waiting.reduce((oldest, other) => (nextTime(other) < nextTime(oldest) ? other : oldest));
+            const cursor = waiting.reduce((oldest, other) =>
+                nextTime(other) < nextTime(oldest) ? other : oldest,
+            );
             const time = Math.min(nextTime(cursor), session.clock.now());
             await this.#handle(/** @type {RawRow} */ (cursor.rows.shift()));
             cursor.time = Math.max(cursor.time, time);
-            if (cursor.rows.length === 0 && cursor.time !== positions.get(cursor.name)) await this.#save(cursor);
+            if (cursor.rows.length === 0 && cursor.time !== positions.get(cursor.name))
+                await this.#save(cursor);
         }
 
         const error = cursors.find((cursor) => cursor.error)?.error;
@@ -101,7 +107,9 @@ export class CatchUp {
         const { archive, since, after, rows, isComplete } = cursor;
         if (rows.length > 0 || isComplete) return;
         try {
-            const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+            const page = await archive
+                .rawPage({ since, after, max: PAGE_ROWS })
+                .catch(this.#base.tools.ignoreRefusal);
             cursor.after = page?.rows.at(-1)?.id;
             cursor.rows = page?.rows ?? [];
             // An archive without paging would repeat its page.
@@ -114,6 +122,8 @@ export class CatchUp {
     /** @param {Cursor} cursor */
     #save({ name, time }) {
         const { vault } = this.#base;
-        return vault.locked(() => vault.positions.update((all) => [...new Map(all).set(name, time)]));
+        return vault.locked(() =>
+            vault.positions.update((all) => [...new Map(all).set(name, time)]),
+        );
     }
 }

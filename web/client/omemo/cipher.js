@@ -31,7 +31,10 @@ import { openVault } from './vault.js';
 /** The library's features and the interest in device lists, with their hash (XEP-0115 §5.1). */
 async function features() {
     const names = [...OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
-    const hash = await crypto.subtle.digest('SHA-1', utf8(['client/web//', ...names, ''].join('<')));
+    const hash = await crypto.subtle.digest(
+        'SHA-1',
+        utf8(['client/web//', ...names, ''].join('<')),
+    );
     return { names, hash: toBase64(new Uint8Array(hash)) };
 }
 
@@ -45,11 +48,27 @@ export async function assemble({ session, groups, entries }, tools, isOff) {
     }
     const { store } = session.options;
     if (store?.share && !store.lock)
-        throw new tools.ChatError('invalid', 'With encryption, a store that has `share` needs `lock`.');
+        throw new tools.ChatError(
+            'invalid',
+            'With encryption, a store that has `share` needs `lock`.',
+        );
 
     const [picomemo, vault] = await Promise.all([Picomemo.load(), openVault(session, tools)]);
-    const base = { session, groups, entries, tools, picomemo, vault, directory: new Directory(tools), isOff };
-    const shared = { people: new People(base), own: new OwnDevice(base), conversations: new Conversations(base) };
+    const base = {
+        session,
+        groups,
+        entries,
+        tools,
+        picomemo,
+        vault,
+        directory: new Directory(tools),
+        isOff,
+    };
+    const shared = {
+        people: new People(base),
+        own: new OwnDevice(base),
+        conversations: new Conversations(base),
+    };
     const { own, conversations } = shared;
     await own.open();
     const receiver = new Receiver(base, shared);
@@ -63,7 +82,9 @@ export async function assemble({ session, groups, entries }, tools, isOff) {
         decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
         encrypt: (connection, entry, isGroup) => sender.encrypt(connection, entry, isGroup),
         encryptFile: async (connection, entry, file) =>
-            (await sender.mustEncrypt(connection, entry)) ? encryptFile(file, entry.file?.name) : undefined,
+            (await sender.mustEncrypt(connection, entry))
+                ? encryptFile(file, entry.file?.name)
+                : undefined,
         decryptFile: async (link, file) =>
             decryptFile(link, await file.arrayBuffer()).catch(() => {
                 throw new tools.ChatError('upload-failed', 'The file cannot be decrypted.');

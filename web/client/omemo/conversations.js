@@ -49,12 +49,15 @@ export class Conversations {
         const { tools, groups, vault, isOff } = this.#base;
         if (isOff) return false;
         await vault.conversations.load();
-        if (this.isEncrypted(address) || this.#searched.get(address) === connection) return this.isEncrypted(address);
+        if (this.isEncrypted(address) || this.#searched.get(address) === connection)
+            return this.isEncrypted(address);
 
         const group = groups.find(address);
         await group?.ready(connection);
         if (resourceOf(address) || (group && !canEncrypt(group))) return false;
-        const page = await new tools.Archive(connection, groups, address).rawPage({ before: '' }).catch(tools.ignoreRefusal);
+        const page = await new tools.Archive(connection, groups, address)
+            .rawPage({ before: '' })
+            .catch(tools.ignoreRefusal);
         for (const { record, stanza } of page?.rows ?? []) {
             if (record && stanza) await this.note(record, stanza);
         }
@@ -66,8 +69,15 @@ export class Conversations {
     async note({ conversation, kind, time }, stanza) {
         const { groups, vault, isOff } = this.#base;
         const encrypted = stanza.getChild('encrypted', OMEMO);
-        const isFromThisDevice = encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
-        if (isOff || kind !== 'message' || !encrypted?.getChild('payload') || isFromThisDevice || resourceOf(conversation))
+        const isFromThisDevice =
+            encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
+        if (
+            isOff ||
+            kind !== 'message' ||
+            !encrypted?.getChild('payload') ||
+            isFromThisDevice ||
+            resourceOf(conversation)
+        )
             return;
         /** @param {StoredConversation | undefined} known */
         const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
@@ -84,8 +94,14 @@ export class Conversations {
         const { session, vault } = this.#base;
         session.assertRunning();
         await vault.conversations.update((all) => {
-            const known = all.find((one) => one.address === address) ?? { address, isEncrypted: false, leftOut: [] };
-            return [...all.filter((one) => one !== known), { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
+            const known = all.find((one) => one.address === address) ?? {
+                address,
+                isEncrypted: false,
+                leftOut: [],
+            };
+            return [...all.filter((one) => one !== known), { ...known, ...changes(known) }].slice(
+                -CONVERSATIONS_MAX,
+            );
         });
     }
 

@@ -31,15 +31,19 @@ function readBundle(element) {
     const identity = fromBase64(element?.getChildText('identityKey'));
     const signature = fromBase64(element?.getChildText('signedPreKeySignature'));
     const signedPreKey = readPreKey(element?.getChild('signedPreKeyPublic'), 'signedPreKeyId');
-    const listed = element?.getChild('prekeys')?.getChildren('preKeyPublic').slice(0, PRE_KEYS_MAX) ?? [];
+    const listed =
+        element?.getChild('prekeys')?.getChildren('preKeyPublic').slice(0, PRE_KEYS_MAX) ?? [];
     const preKeys = listed.flatMap((preKey) => readPreKey(preKey, 'preKeyId') ?? []);
-    const isValid = isPublicKey(identity) && signature.length === SIGNATURE_BYTES && preKeys.length > 0;
+    const isValid =
+        isPublicKey(identity) && signature.length === SIGNATURE_BYTES && preKeys.length > 0;
     return isValid && signedPreKey ? { identity, signature, signedPreKey, preKeys } : undefined;
 }
 
 /** @param {Bundle} bundle */
 export function writeBundle({ identity, signature, signedPreKey, preKeys }) {
-    const listed = preKeys.map(({ id, key }) => xml('preKeyPublic', { preKeyId: id }, toBase64(key)));
+    const listed = preKeys.map(({ id, key }) =>
+        xml('preKeyPublic', { preKeyId: id }, toBase64(key)),
+    );
     return xml(
         'bundle',
         { xmlns: OMEMO },
@@ -61,7 +65,9 @@ export class Directory {
     /** @param {Connection} connection @param {string} address */
     async devices(connection, address) {
         const list = await this.#read(connection, address, DEVICE_LIST, 'list');
-        return [...new Set(list?.getChildren('device').flatMap(({ attrs }) => readId(attrs.id) || []))];
+        return [
+            ...new Set(list?.getChildren('device').flatMap(({ attrs }) => readId(attrs.id) || [])),
+        ];
     }
 
     /** @param {Connection} connection @param {string} address @param {number} id */
@@ -82,14 +88,19 @@ export class Directory {
 
     /** @param {Connection} connection @param {number} id */
     async deleteBundle(connection, id) {
-        await connection.request('set', asOwner(xml('delete', { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+        await connection
+            .request('set', asOwner(xml('delete', { node: bundleNode(id) })))
+            .catch(this.#tools.ignoreRefusal);
     }
 
     /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
     async #read(connection, address, node, name) {
         const { expectReturn, ignoreRefusal } = this.#tools;
         const request = pubsub(xml('items', { node, max_items: 1 }));
-        const result = await connection.request('get', request, address).catch(expectReturn).catch(ignoreRefusal);
+        const result = await connection
+            .request('get', request, address)
+            .catch(expectReturn)
+            .catch(ignoreRefusal);
         return result?.getChild('items')?.getChild('item')?.getChild(name, OMEMO);
     }
 
@@ -101,12 +112,16 @@ export class Directory {
      */
     async #publish(connection, node, payload) {
         /** @param {string} type */
-        const open = (type) => form({ 'FORM_TYPE': `${ns.PUBSUB}#${type}`, 'pubsub#access_model': 'open' });
+        const open = (type) =>
+            form({ FORM_TYPE: `${ns.PUBSUB}#${type}`, 'pubsub#access_model': 'open' });
         const publication = xml('publish', { node }, xml('item', { id: 'current' }, payload));
         const request = pubsub(publication, xml('publish-options', {}, open('publish-options')));
         await connection.request('set', request).catch(async (error) => {
             if (error.code !== 'conflict') throw error;
-            await connection.request('set', asOwner(xml('configure', { node }, open('node_config'))));
+            await connection.request(
+                'set',
+                asOwner(xml('configure', { node }, open('node_config'))),
+            );
             await connection.request('set', request);
         });
     }

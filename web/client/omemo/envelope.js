@@ -23,28 +23,41 @@ export const IV_BYTES = 12;
 const OWN_KEYS_MAX = 3;
 
 /** @param {string | undefined} text */
-export const readId = (text) => (/^\d{1,10}$/.test(text ?? '') && Number(text) < 2 ** 32 ? Number(text) : undefined);
+export const readId = (text) =>
+    /^\d{1,10}$/.test(text ?? '') && Number(text) < 2 ** 32 ? Number(text) : undefined;
 
 /** It has only the keys for one device. @param {Element} element @param {number | undefined} recipient @returns {Envelope} */
 export function readEnvelope(element, recipient) {
     const header = element.getChild('header');
     const payload = element.getChild('payload');
-    const keys = header?.getChildren('key').filter(({ attrs }) => recipient && readId(attrs.rid) === recipient) ?? [];
+    const keys =
+        header
+            ?.getChildren('key')
+            .filter(({ attrs }) => recipient && readId(attrs.rid) === recipient) ?? [];
     return {
         device: readId(header?.attrs.sid) ?? 0,
         iv: fromBase64(header?.getChildText('iv')),
         payload: payload && fromBase64(payload.text()),
-        keys: keys
-            .slice(0, OWN_KEYS_MAX)
-            .map((key) => ({ device: Number(recipient), isExchange: isTrue(key.attrs.prekey), bytes: fromBase64(key.text()) })),
+        keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
+            device: Number(recipient),
+            isExchange: isTrue(key.attrs.prekey),
+            bytes: fromBase64(key.text()),
+        })),
     };
 }
 
 /** @param {Envelope} envelope */
 export function writeEnvelope({ device, iv, payload, keys }) {
-    const written = keys.map((key) => xml('key', { rid: key.device, prekey: key.isExchange || undefined }, toBase64(key.bytes)));
+    const written = keys.map((key) =>
+        xml('key', { rid: key.device, prekey: key.isExchange || undefined }, toBase64(key.bytes)),
+    );
     const header = xml('header', { sid: device }, written, xml('iv', {}, toBase64(iv)));
-    return xml('encrypted', { xmlns: OMEMO }, header, payload && xml('payload', {}, toBase64(payload)));
+    return xml(
+        'encrypted',
+        { xmlns: OMEMO },
+        header,
+        payload && xml('payload', {}, toBase64(payload)),
+    );
 }
 
 /**
@@ -56,7 +69,12 @@ export function writeEnvelope({ device, iv, payload, keys }) {
  */
 export function nameOf(conversation, sender, { device, iv, payload, keys }) {
     const context = utf8(JSON.stringify([conversation, sender, device, toBase64(iv)]));
-    return toBase64(sha256(concat(context, ...(payload ? [payload] : keys.map(({ bytes }) => bytes)))).subarray(0, 18));
+    return toBase64(
+        sha256(concat(context, ...(payload ? [payload] : keys.map(({ bytes }) => bytes)))).subarray(
+            0,
+            18,
+        ),
+    );
 }
 
 /**
@@ -76,7 +94,11 @@ export async function encryptText(text) {
     const key = randomBytes(KEY_BYTES);
     const iv = randomBytes(IV_BYTES);
     const encrypted = await gcm('encrypt', key, iv, utf8(text));
-    return { key: concat(key, encrypted.subarray(-TAG_BYTES)), iv, payload: encrypted.slice(0, -TAG_BYTES) };
+    return {
+        key: concat(key, encrypted.subarray(-TAG_BYTES)),
+        iv,
+        payload: encrypted.slice(0, -TAG_BYTES),
+    };
 }
 
 /**
@@ -85,5 +107,10 @@ export async function encryptText(text) {
  * @param {Envelope} envelope
  */
 export function decryptText(key, { iv, payload = new Uint8Array() }) {
-    return gcm('decrypt', key.slice(0, KEY_BYTES), iv, concat(payload, key.subarray(KEY_BYTES))).then(fromUtf8, () => undefined);
+    return gcm(
+        'decrypt',
+        key.slice(0, KEY_BYTES),
+        iv,
+        concat(payload, key.subarray(KEY_BYTES)),
+    ).then(fromUtf8, () => undefined);
 }

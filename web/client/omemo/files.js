@@ -12,7 +12,9 @@ const BYTES_MAX = 200_000_000;
 const LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
 /** By extension. A `blob:` URL has the page's origin, so none of these can contain a script. */
 const TYPES = new Map([
-    ...['avif', 'gif', 'jpeg', 'png', 'webp'].map((name) => /** @type {const} */ ([name, `image/${name}`])),
+    ...['avif', 'gif', 'jpeg', 'png', 'webp'].map(
+        (name) => /** @type {const} */ ([name, `image/${name}`]),
+    ),
     ...['aac', 'flac', 'ogg', 'wav'].map((name) => /** @type {const} */ ([name, `audio/${name}`])),
     ['jpg', 'image/jpeg'],
     ['m4a', 'audio/mp4'],
@@ -68,8 +70,13 @@ export function decryptFile(link, encrypted) {
 export async function download(link, { rewrite, signal }) {
     if (!LINK.test(link)) throw new Error('It is not the link of an encrypted file.');
     const url = webUrlOf(link);
-    const response = await fetch(rewrite?.(url) ?? url, { credentials: 'omit', referrerPolicy: 'no-referrer', signal });
-    if (!response.ok || !response.body) throw new Error(`The server has answered with status ${response.status}.`);
+    const response = await fetch(rewrite?.(url) ?? url, {
+        credentials: 'omit',
+        referrerPolicy: 'no-referrer',
+        signal,
+    });
+    if (!response.ok || !response.body)
+        throw new Error(`The server has answered with status ${response.status}.`);
 
     const reader = response.body.getReader();
     /** @type {Uint8Array[]} */
@@ -80,6 +87,9 @@ export async function download(link, { rewrite, signal }) {
         await reader.cancel();
         throw new Error('The file is too large.');
     }
-    const bytes = await decryptFile(link, await new Blob(/** @type {Bytes[]} */ (chunks)).arrayBuffer());
+    const bytes = await decryptFile(
+        link,
+        await new Blob(/** @type {Bytes[]} */ (chunks)).arrayBuffer(),
+    );
     return new Blob([bytes], { type: describe(link).type ?? 'application/octet-stream' });
 }

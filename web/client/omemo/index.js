@@ -37,7 +37,8 @@ class Omemo {
 
     /** @type {import('../src/cipher.js').Extension['attach']} */
     async attach(parts, tools) {
-        if (this.#isAttached) throw new tools.ChatError('invalid', 'Each client needs its own omemo().');
+        if (this.#isAttached)
+            throw new tools.ChatError('invalid', 'Each client needs its own omemo().');
         this.#isAttached = true;
         this.#provide(assemble(parts, tools, this.#isOff));
         const { own, vault, cipher } = await this.#parts;
@@ -45,12 +46,15 @@ class Omemo {
             this.device.set(own.published.get());
             this.notices.set(vault.notices.get());
             this.conversations.set(
-                vault.conversations
-                    .get()
-                    .map(({ address, leftOut }) => ({ address, isEncrypted: cipher.isEncrypted(address), leftOut })),
+                vault.conversations.get().map(({ address, leftOut }) => ({
+                    address,
+                    isEncrypted: cipher.isEncrypted(address),
+                    leftOut,
+                })),
             );
         };
-        for (const { subscribe } of [own.published, vault.notices, vault.conversations]) subscribe(publish);
+        for (const { subscribe } of [own.published, vault.notices, vault.conversations])
+            subscribe(publish);
         publish();
         return cipher;
     }
@@ -58,9 +62,14 @@ class Omemo {
     /** @param {string} conversation @param {boolean} isEncrypted */
     async setEncrypted(conversation, isEncrypted) {
         const { conversations, session, tools } = await this.#parts;
-        if (typeof isEncrypted !== 'boolean') throw new tools.ChatError('invalid', 'isEncrypted must be true or false.');
-        if (isEncrypted && this.#isOff) throw new tools.ChatError('cannot-encrypt', 'Encryption is turned off.');
-        await conversations.change(normalise(conversation), () => ({ isEncrypted, offAt: session.clock.now() }));
+        if (typeof isEncrypted !== 'boolean')
+            throw new tools.ChatError('invalid', 'isEncrypted must be true or false.');
+        if (isEncrypted && this.#isOff)
+            throw new tools.ChatError('cannot-encrypt', 'Encryption is turned off.');
+        await conversations.change(normalise(conversation), () => ({
+            isEncrypted,
+            offAt: session.clock.now(),
+        }));
     }
 
     /** @param {string} conversation */
@@ -81,10 +90,14 @@ class Omemo {
         const { own, people, session, vault } = await this.#parts;
         const address = bare(normalise(given));
         const connection = await session.connected();
-        const published = await people.lookUp(connection, await own.ready(connection), address, { readsAll: true });
+        const published = await people.lookUp(connection, await own.ready(connection), address, {
+            readsAll: true,
+        });
         const { person } = await vault.locked(() => people.learn(published));
         // A device that was never listed has sent a message.
-        const others = person.devices.filter((device) => published.listed.includes(device.id) || !device.published);
+        const others = person.devices.filter(
+            (device) => published.listed.includes(device.id) || !device.published,
+        );
         const self = address === session.account && own.published.get();
         /** @type {api.Device[]} */
         const first = self ? [{ ...self, trust: 'verified', isThisDevice: true }] : [];
@@ -95,12 +108,16 @@ class Omemo {
     async setTrust(given, { id, fingerprint }, trust) {
         const { people, tools, vault } = await this.#parts;
         const address = bare(normalise(given));
-        if (!CHOICES.includes(trust)) throw new tools.ChatError('invalid', `The trust must be one of ${CHOICES.join(', ')}.`);
+        if (!CHOICES.includes(trust))
+            throw new tools.ChatError('invalid', `The trust must be one of ${CHOICES.join(', ')}.`);
         await vault.locked(async () => {
             const person = await people.get(address);
             const device = deviceOf(person, id);
             if (!device || !choose(device, fingerprint, trust)) {
-                throw new tools.ChatError('invalid', 'The person has no device with this id and fingerprint.');
+                throw new tools.ChatError(
+                    'invalid',
+                    'The person has no device with this id and fingerprint.',
+                );
             }
             await vault.people.set(address, person);
         });
@@ -117,8 +134,13 @@ class Omemo {
     /** @param {string} url @param {{signal?: AbortSignal}} options */
     async download(url, { signal } = {}) {
         const { session, tools } = await this.#parts;
-        return download(url, { rewrite: session.options.rewriteUploadUrl, signal }).catch((error) => {
-            throw new tools.ChatError('download-failed', `The file cannot be downloaded or decrypted. ${error.message}`);
-        });
+        return download(url, { rewrite: session.options.rewriteUploadUrl, signal }).catch(
+            (error) => {
+                throw new tools.ChatError(
+                    'download-failed',
+                    `The file cannot be downloaded or decrypted. ${error.message}`,
+                );
+            },
+        );
     }
 }

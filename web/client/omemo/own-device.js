@@ -28,7 +28,10 @@ const IDS_PER_LOGIN = 256;
 function idsOf({ fullAddress }) {
     const login = /\/([\da-f]{8})[\da-f]{8}$/.exec(fullAddress)?.[1];
     const prefix = (login ? parseInt(login, 16) >>> 9 : randomBelow(2 ** 23)) || 1;
-    return Array.from({ length: IDS_PER_LOGIN }, (_, generation) => prefix * IDS_PER_LOGIN + generation);
+    return Array.from(
+        { length: IDS_PER_LOGIN },
+        (_, generation) => prefix * IDS_PER_LOGIN + generation,
+    );
 }
 
 export class OwnDevice {
@@ -46,12 +49,15 @@ export class OwnDevice {
         const { session, tools, isOff } = base;
         this.#base = base;
         this.#job = new tools.Job(session, async (connection) => {
-            await (isOff ? this.#withdraw(connection) : this.#inTurn(() => this.#publish(connection)));
+            await (isOff
+                ? this.#withdraw(connection)
+                : this.#inTurn(() => this.#publish(connection)));
         });
         session.online.on(() => this.#job.schedule());
         // Another device can overwrite the list with an older one.
         session.stanzas.on((stanza) => {
-            if (session.isFromAccount(stanza) && eventOf(stanza, DEVICE_LIST)) this.#job.schedule(BURST_MS);
+            if (session.isFromAccount(stanza) && eventOf(stanza, DEVICE_LIST))
+                this.#job.schedule(BURST_MS);
         });
     }
 
@@ -60,13 +66,16 @@ export class OwnDevice {
         const keys = vault.keys.get();
         // A client without encryption has logged out.
         if (keys && keys.login !== session.storage.device.get()?.id) await vault.clear();
-        else if (keys?.isWithdrawn && !isOff) await this.#change(() => ({ isWithdrawn: undefined }));
+        else if (keys?.isWithdrawn && !isOff)
+            await this.#change(() => ({ isWithdrawn: undefined }));
     }
 
     /** Resolves once others can answer this device. @param {Connection} connection */
     ready(connection) {
         const { keys } = this.#base.vault;
-        return this.#inTurn(async () => (this.#checkedOn === connection && keys.get()) || this.#publish(connection));
+        return this.#inTurn(
+            async () => (this.#checkedOn === connection && keys.get()) || this.#publish(connection),
+        );
     }
 
     /** Needs the lock. Takes a prekey out of the bundle. @param {OwnKeys} keys @param {number} id */
@@ -74,9 +83,10 @@ export class OwnDevice {
         const { picomemo, vault, session } = this.#base;
         const replaced = picomemo.replacePreKey(keys.store, id);
         if (!replaced) return;
-        const usedPreKeys = [...keys.usedPreKeys, { id, pair: replaced.pair, time: session.clock.now() }].slice(
-            -USED_PRE_KEYS_MAX,
-        );
+        const usedPreKeys = [
+            ...keys.usedPreKeys,
+            { id, pair: replaced.pair, time: session.clock.now() },
+        ].slice(-USED_PRE_KEYS_MAX);
         await vault.keys.update(() => ({ ...keys, store: replaced.store, usedPreKeys }));
         this.#job.schedule(BURST_MS);
     }
@@ -133,7 +143,8 @@ export class OwnDevice {
     async #publish(connection) {
         const { directory, session, vault, tools, isOff } = this.#base;
         const mayCreate = !this.#hasHadKeys && !session.isLoggingOut && !isOff;
-        const keys = (await vault.keys.load()) ?? (mayCreate ? await this.#create(connection) : null);
+        const keys =
+            (await vault.keys.load()) ?? (mayCreate ? await this.#create(connection) : null);
         this.#hasHadKeys = true;
         if (!keys || keys.isWithdrawn || isOff)
             throw new tools.ChatError('cannot-encrypt', 'This device has withdrawn its keys.');
@@ -148,7 +159,10 @@ export class OwnDevice {
         // This login has had those, and has lost their keys.
         const lost = listed.filter((id) => id !== keys.id && ownIds.includes(id));
         if (lost.length > 0 || !listed.includes(keys.id)) {
-            await directory.setDevices(connection, [...listed.filter((id) => id !== keys.id && !lost.includes(id)), keys.id]);
+            await directory.setDevices(connection, [
+                ...listed.filter((id) => id !== keys.id && !lost.includes(id)),
+                keys.id,
+            ]);
         }
         for (const id of lost) await directory.deleteBundle(connection, id);
 

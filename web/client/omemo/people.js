@@ -42,10 +42,17 @@ export class People {
     async announce(address, changes) {
         if (changes.length === 0) return;
         const { vault, session } = this.#base;
-        const added = changes.map((change) => ({ ...change, person: address, time: session.clock.now() }));
+        const added = changes.map((change) => ({
+            ...change,
+            person: address,
+            time: session.clock.now(),
+        }));
         await vault.notices.update((notices) => {
             const kept = notices.filter(
-                (old) => !added.some(({ person, device }) => person === old.person && device === old.device),
+                (old) =>
+                    !added.some(
+                        ({ person, device }) => person === old.person && device === old.device,
+                    ),
             );
             return [...kept, ...added].slice(-NOTICES_MAX);
         });
@@ -64,16 +71,26 @@ export class People {
         const person = await this.get(address);
         const stored = keepsList && person.listed?.length ? person.listed : undefined;
         const ids =
-            stored ?? (await this.#ask(connection, address, directory.devices(connection, address))) ?? person.listed ?? [];
-        const listed = ids.filter((id) => address !== session.account || id !== keys.id).slice(-LISTED_MAX);
+            stored ??
+            (await this.#ask(connection, address, directory.devices(connection, address))) ??
+            person.listed ??
+            [];
+        const listed = ids
+            .filter((id) => address !== session.account || id !== keys.id)
+            .slice(-LISTED_MAX);
 
         /** @type {Published['started']} */
         const started = new Map();
         const reads = listed.map(async (id) => {
             const device = deviceOf(person, id);
-            const isReady = device && mayReceive(device) && sendingSession(device, session.clock.now());
+            const isReady =
+                device && mayReceive(device) && sendingSession(device, session.clock.now());
             if (isReady && !readsAll) return;
-            const bundle = await this.#ask(connection, address, directory.bundle(connection, address, id));
+            const bundle = await this.#ask(
+                connection,
+                address,
+                directory.bundle(connection, address, id),
+            );
             const fresh = bundle && startSession(picomemo, keys, bundle, session.clock.now());
             if (fresh) started.set(id, fresh);
         });
@@ -104,7 +121,8 @@ export class People {
             (device) =>
                 listed.includes(device.id) &&
                 mayReceive(device) &&
-                (started.has(device.id) || device.sessions.some(({ identity }) => identity === device.identity)),
+                (started.has(device.id) ||
+                    device.sessions.some(({ identity }) => identity === device.identity)),
         );
         return { person, recipients };
     }
@@ -121,7 +139,11 @@ export class People {
         if (domainOf(address) === domainOf(connection.account)) return request;
         return new Promise((resolve, reject) => {
             const cancel = connection.after(REMOTE_WAIT_MS, () => resolve(undefined));
-            request.then(resolve, () => (connection.error ? reject(connection.error) : resolve(undefined))).finally(cancel);
+            request
+                .then(resolve, () =>
+                    connection.error ? reject(connection.error) : resolve(undefined),
+                )
+                .finally(cancel);
         });
     }
 }

@@ -37,7 +37,10 @@ export function bundleOf(store) {
         identity: withType(own.get(3)),
         signedPreKey: { id: Number(own.get(4)), key: withType(own.get(6)) },
         signature: /** @type {Uint8Array} */ (own.get(7)),
-        preKeys: preKeys.map((preKey) => ({ id: Number(preKey.get(1)), key: withType(preKey.get(3)) })),
+        preKeys: preKeys.map((preKey) => ({
+            id: Number(preKey.get(1)),
+            key: withType(preKey.get(3)),
+        })),
     };
 }
 
@@ -52,7 +55,9 @@ export class Picomemo {
 
     static async load() {
         const picomemo = new Picomemo();
-        const { instance } = await WebAssembly.instantiate(fromBase64(PICOMEMO), { env: picomemo.#imports() });
+        const { instance } = await WebAssembly.instantiate(fromBase64(PICOMEMO), {
+            env: picomemo.#imports(),
+        });
         const exports = /** @type {any} */ (instance.exports);
         picomemo.#exports = exports;
         // The module allocates nothing, so its memory never moves.
@@ -84,14 +89,20 @@ export class Picomemo {
     initiate(store, { signature, signedPreKey, identity }, preKey) {
         this.#load('loadStore', store);
         this.#write(concat(signature, signedPreKey.key, identity, preKey.key));
-        return this.#exports.initiate(signedPreKey.id, preKey.id) < 0 ? undefined : this.#save('saveSession');
+        return this.#exports.initiate(signedPreKey.id, preKey.id) < 0
+            ? undefined
+            : this.#save('saveSession');
     }
 
     /** @param {string} session @param {Uint8Array} key */
     encrypt(session, key) {
         this.#load('loadSession', session);
         const result = this.#read(this.#call('encryptKey', this.#write(key)));
-        return { isExchange: Boolean(result[0]), bytes: result.subarray(1), session: this.#save('saveSession') };
+        return {
+            isExchange: Boolean(result[0]),
+            bytes: result.subarray(1),
+            session: this.#save('saveSession'),
+        };
     }
 
     /**
@@ -113,7 +124,11 @@ export class Picomemo {
         this.#write(message.ratchetKey);
         const isKnownChain = skipped.hasChain(toBase64(message.ratchetKey));
         let result = isKnownChain ? 0 : this.#exports.finishChain(message.previousCounter + 1);
-        if (result >= 0) result = this.#exports.decryptKey(this.#write(message.bytes), Number(Boolean(message.exchange)));
+        if (result >= 0)
+            result = this.#exports.decryptKey(
+                this.#write(message.bytes),
+                Number(Boolean(message.exchange)),
+            );
         this.#skipped = undefined;
 
         if (result >= 0) return { key: this.#read(result), session: this.#save('saveSession') };
@@ -159,7 +174,8 @@ export class Picomemo {
             return 0;
         };
         /** @param {number} pointer */
-        const nameAt = (pointer) => `${toBase64(at(pointer + SKIPPED.ratchetKey, 32))} ${new Uint32Array(at(pointer, 4).buffer)}`;
+        const nameAt = (pointer) =>
+            `${toBase64(at(pointer + SKIPPED.ratchetKey, 32))} ${new Uint32Array(at(pointer, 4).buffer)}`;
         return {
             omemoDriverHmac(key, input, length, output) {
                 // Until it has received a message, a session's receiving chain key is all zeros. picomemo 1.2.0 uses that key if
@@ -168,20 +184,33 @@ export class Picomemo {
                 return put(output, hmac(sha256, at(key, 32), at(input, length)));
             },
             omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) =>
-                put(output, hkdf(sha256, at(key, keyLength), at(salt, saltLength), at(info, infoLength), length)),
+                put(
+                    output,
+                    hkdf(
+                        sha256,
+                        at(key, keyLength),
+                        at(salt, saltLength),
+                        at(info, infoLength),
+                        length,
+                    ),
+                ),
             omemoDriverAesEncrypt: (key, length, iv, input, output) =>
                 put(output, cbc(at(key, 32), at(iv, 16), NO_PADDING).encrypt(at(input, length))),
             omemoDriverAesDecrypt: (key, length, iv, input, output) =>
                 put(output, cbc(at(key, 32), at(iv, 16), NO_PADDING).decrypt(at(input, length))),
-            omemoDriverCompare: (one, other, length) => (equalBytes(at(one, length), at(other, length)) ? 0 : 1),
-            host_random: (output, length) => put(output, crypto.getRandomValues(new Uint8Array(length))),
+            omemoDriverCompare: (one, other, length) =>
+                equalBytes(at(one, length), at(other, length)) ? 0 : 1,
+            host_random: (output, length) =>
+                put(output, crypto.getRandomValues(new Uint8Array(length))),
             host_load_key: (_, pointer) => {
                 const key = this.#skipped?.take(nameAt(pointer));
                 return key ? put(pointer + SKIPPED.key, fromBase64(key)) : NOT_FOUND;
             },
             host_store_key: (_, pointer, count) => {
                 const key = toBase64(at(pointer + SKIPPED.key, 32));
-                return this.#skipped?.keep(nameAt(pointer), key, Number(count)) ? 0 : ERRORS.refused;
+                return this.#skipped?.keep(nameAt(pointer), key, Number(count))
+                    ? 0
+                    : ERRORS.refused;
             },
         };
     }

@@ -39,7 +39,8 @@ export function readFields(bytes) {
         const type = tag & 7;
         const value = readVarint();
         if (tag >= 0x80 || value === undefined) return undefined;
-        if (type !== VARINT && (type !== WITH_LENGTH || value > bytes.length - offset)) return undefined;
+        if (type !== VARINT && (type !== WITH_LENGTH || value > bytes.length - offset))
+            return undefined;
         fields.push([tag >> 3, type === VARINT ? value : bytes.slice(offset, offset + value)]);
         if (type === WITH_LENGTH) offset += value;
     }
@@ -47,7 +48,8 @@ export function readFields(bytes) {
 }
 
 /** @param {unknown} key @returns {key is Uint8Array} */
-export const isPublicKey = (key) => key instanceof Uint8Array && key.length === 33 && key[0] === KEY_TYPE && key[32] < 0x80;
+export const isPublicKey = (key) =>
+    key instanceof Uint8Array && key.length === 33 && key[0] === KEY_TYPE && key[32] < 0x80;
 
 /** Two parsers could disagree about a repeated field. @param {Uint8Array} bytes */
 function readVersioned(bytes) {
@@ -70,7 +72,13 @@ export function readKeyMessage(bytes, isExchange) {
     const fields = readVersioned(bytes);
     const [preKeyId, baseKey, identity, inner] = [1, 2, 3, 4].map((number) => fields.get(number));
     const message = inner instanceof Uint8Array && readKeyMessage(inner, false);
-    if (!message || !preKeyId || typeof preKeyId !== 'number' || !isPublicKey(baseKey) || !isPublicKey(identity))
+    if (
+        !message ||
+        !preKeyId ||
+        typeof preKeyId !== 'number' ||
+        !isPublicKey(baseKey) ||
+        !isPublicKey(identity)
+    )
         return undefined;
     return { ...message, bytes, exchange: { identity, baseKey, preKeyId } };
 }

@@ -86,21 +86,38 @@ export class Receiver {
         if (!envelope.payload) return { ...record, kind: 'other' };
 
         const { device } = envelope;
-        const text = typeof found === 'object' ? await decryptText(fromBase64(found.key), envelope) : undefined;
+        const text =
+            typeof found === 'object'
+                ? await decryptText(fromBase64(found.key), envelope)
+                : undefined;
         if (typeof found !== 'object' || text === undefined) {
-            const problem = found || envelope.keys.length > 0 || !device ? 'failed' : 'not-for-this-device';
+            const problem =
+                found || envelope.keys.length > 0 || !device ? 'failed' : 'not-for-this-device';
             return { ...record, content: { ...record.content, encryption: { device, problem } } };
         }
-        const isKnown = !found.identity || isTrusted(deviceOf(await this.#people.get(incoming.sender), device), found.identity);
-        return withText({ ...record, sender }, stanza, text, { device, ...(!isKnown && { problem: 'untrusted' }) });
+        const isKnown =
+            !found.identity ||
+            isTrusted(deviceOf(await this.#people.get(incoming.sender), device), found.identity);
+        return withText({ ...record, sender }, stanza, text, {
+            device,
+            ...(!isKnown && { problem: 'untrusted' }),
+        });
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {string} sender @returns {Promise<Incoming>} */
     async #read({ conversation, time }, stanza, sender) {
         const { vault, session } = this.#base;
         const keys = vault.keys.get() ?? (await vault.keys.load());
-        const envelope = readEnvelope(/** @type {Element} */ (stanza.getChild('encrypted', OMEMO)), keys?.id);
-        return { name: nameOf(conversation, sender, envelope), sender, time: Math.min(time, session.clock.now()), envelope };
+        const envelope = readEnvelope(
+            /** @type {Element} */ (stanza.getChild('encrypted', OMEMO)),
+            keys?.id,
+        );
+        return {
+            name: nameOf(conversation, sender, envelope),
+            sender,
+            time: Math.min(time, session.clock.now()),
+            envelope,
+        };
     }
 
     /**
@@ -110,10 +127,13 @@ export class Receiver {
      */
     async #findSender({ conversation, ids }, source) {
         const { session, groups, tools } = this.#base;
-        const mayAsk = source === 'live' || (source === 'list' && groups.find(conversation)?.isLocal);
+        const mayAsk =
+            source === 'live' || (source === 'list' && groups.find(conversation)?.isLocal);
         if (!mayAsk || !session.connection || !ids.stanza) return undefined;
         const archive = new tools.Archive(session.connection, groups, conversation);
-        const page = await archive.rawPage({ before: '', max: RECENT_ROWS }).catch(tools.ignoreRefusal);
+        const page = await archive
+            .rawPage({ before: '', max: RECENT_ROWS })
+            .catch(tools.ignoreRefusal);
         return page?.rows.find(({ id }) => id === ids.stanza)?.record?.sender;
     }
 
@@ -125,7 +145,10 @@ export class Receiver {
             return this.#findKey(incoming, SKIPPED_MAX);
         });
         if (source !== 'list') return later;
-        later.then((found) => typeof found === 'object' && entries.refresh(conversation), tools.logUnexpected);
+        later.then(
+            (found) => typeof found === 'object' && entries.refresh(conversation),
+            tools.logUnexpected,
+        );
         return undefined;
     }
 
@@ -135,7 +158,10 @@ export class Receiver {
         const { name, envelope } = incoming;
         const stored = await vault.messageKeys.get(name);
         if (stored || envelope.keys.length === 0 || !envelope.device) return stored;
-        return vault.locked(async (keys) => (await vault.messageKeys.get(name)) ?? this.#advance(keys, incoming, skipsMax));
+        return vault.locked(
+            async (keys) =>
+                (await vault.messageKeys.get(name)) ?? this.#advance(keys, incoming, skipsMax),
+        );
     }
 
     /** Needs the lock. @param {OwnKeys} keys @param {Incoming} incoming @param {number} skipsMax */
@@ -147,13 +173,17 @@ export class Receiver {
         for (const { bytes, isExchange } of envelope.keys) {
             const message = readKeyMessage(bytes, isExchange);
             if (!message) continue;
-            const result = decryptKey(this.#base.picomemo, keys, sessions, message, { time, skipsMax });
+            const result = decryptKey(this.#base.picomemo, keys, sessions, message, {
+                time,
+                skipsMax,
+            });
             if (typeof result === 'string') {
                 failures.push(result);
                 continue;
             }
             const found = await this.#store(incoming, person, result);
-            if (found && message.exchange) await this.#own.retirePreKey(keys, message.exchange.preKeyId);
+            if (found && message.exchange)
+                await this.#own.retirePreKey(keys, message.exchange.preKeyId);
             return found;
         }
 
@@ -179,16 +209,21 @@ export class Receiver {
         // After a crash between these writes, the session skips a message whose key is stored. The other order would lose that
         // key. An empty message has only its effect on the session to lose.
         const found = { key: toBase64(key), identity: session.identity };
-        const writes = [() => vault.messageKeys.set(name, found), () => vault.people.set(sender, person)];
+        const writes = [
+            () => vault.messageKeys.set(name, found),
+            () => vault.people.set(sender, person),
+        ];
         for (const write of envelope.payload ? writes : writes.reverse()) await write();
 
-        if (Number(session.unanswered) >= UNANSWERED_MAX) this.owes.emit({ person: sender, device: device.id });
+        if (Number(session.unanswered) >= UNANSWERED_MAX)
+            this.owes.emit({ person: sender, device: device.id });
         return found;
     }
 }
 
 /** An error can quote the message that it refuses. @param {MessageRecord} record @param {Element} stanza */
-const isEncrypted = (record, stanza) => record.kind !== 'error' && Boolean(stanza.getChild('encrypted', OMEMO));
+const isEncrypted = (record, stanza) =>
+    record.kind !== 'error' && Boolean(stanza.getChild('encrypted', OMEMO));
 
 /**
  * Anybody on the way can add elements, so a file, a mention or an app's element beside the ciphertext is ignored.
@@ -201,9 +236,16 @@ const isEncrypted = (record, stanza) => record.kind !== 'error' && Boolean(stanz
 function withText(record, stanza, body, encryption) {
     // A fallback's range is not encrypted either, and must not cut words out of the text.
     const { text } = splitReply(stanza, body);
-    const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
-    const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is('fallback')));
+    const isQuotation =
+        body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
+    const elements = stanza
+        .getChildElements()
+        .filter((child) => describesText(child) && (isQuotation || !child.is('fallback')));
     const payload = readPayload(xml('message', {}, xml('body', {}, body), elements));
     if (payload.kind !== 'message') return record;
-    return { ...record, ...payload, content: { ...payload.content, ...splitLink(payload.content.text), encryption } };
+    return {
+        ...record,
+        ...payload,
+        content: { ...payload.content, ...splitLink(payload.content.text), encryption },
+    };
 }

@@ -75,7 +75,9 @@ export class Sender {
     /** @param {Connection} connection @param {Entry} entry */
     async mustEncrypt(connection, entry) {
         if (entry.isEncrypted && this.#base.isOff) throw this.#refusal('Encryption is turned off.');
-        return Boolean(entry.isEncrypted) || this.#conversations.isEncryptedByNow(connection, entry.to);
+        return (
+            Boolean(entry.isEncrypted) || this.#conversations.isEncryptedByNow(connection, entry.to)
+        );
     }
 
     /** @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
@@ -83,12 +85,15 @@ export class Sender {
         const { vault, session, tools } = this.#base;
         // A retraction has only an id, which the server must read to delete the message.
         if (entry.retracts) return undefined;
-        if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0)) return undefined;
+        if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
+            return undefined;
         if (!(await this.mustEncrypt(connection, entry))) {
-            if (isEncryptedUrl(entry.url)) throw this.#refusal("The file's link has its key, so it must be encrypted.");
+            if (isEncryptedUrl(entry.url))
+                throw this.#refusal("The file's link has its key, so it must be encrypted.");
             return undefined;
         }
-        if (entry.reactions || entry.elements?.length) throw this.#refusal('OMEMO cannot encrypt reactions or elements.');
+        if (entry.reactions || entry.elements?.length)
+            throw this.#refusal('OMEMO cannot encrypt reactions or elements.');
 
         const plain = compose(entry, isGroup);
         const { key, iv, payload } = await encryptText(plain.getChildText('body') ?? '');
@@ -98,7 +103,10 @@ export class Sender {
             const leftOut = (isGroup && this.#conversations.get(entry.to)?.leftOut) || [];
             const missing = this.#lacking(readers).filter((address) => !leftOut.includes(address));
             if (missing.length > 0)
-                throw new tools.ChatError('missing-keys', `There are no trusted keys for ${missing.join(', ')}.`);
+                throw new tools.ChatError(
+                    'missing-keys',
+                    `There are no trusted keys for ${missing.join(', ')}.`,
+                );
 
             const keys = readers.flatMap(({ recipients, started }) =>
                 recipients.map((device) => this.#encryptFor(device, started.get(device.id), key)),
@@ -107,7 +115,9 @@ export class Sender {
             const advanced = readers.filter(({ recipients }) => recipients.length > 0);
             await settled([
                 ...advanced.map(({ address, person }) => vault.people.set(address, person)),
-                vault.messageKeys.set(nameOf(entry.to, session.account, sealed), { key: toBase64(key) }),
+                vault.messageKeys.set(nameOf(entry.to, session.account, sealed), {
+                    key: toBase64(key),
+                }),
             ]);
             return sealed;
         });
@@ -117,7 +127,9 @@ export class Sender {
             writeEnvelope(envelope),
             xml('encryption', { xmlns: ns.ENCRYPTION, namespace: OMEMO, name: 'OMEMO' }),
             xml('body', {}, FALLBACK),
-            plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? '')),
+            plain
+                .getChildElements()
+                .filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? '')),
         );
     }
 
@@ -140,17 +152,24 @@ export class Sender {
 
     /** Needs the lock. @param {Published[]} published */
     #learn(published) {
-        return settled(published.map(async (one) => ({ ...one, ...(await this.#people.learn(one)) })));
+        return settled(
+            published.map(async (one) => ({ ...one, ...(await this.#people.learn(one)) })),
+        );
     }
 
     /** @param {Connection} connection @param {string} address */
     async #lookUp(connection, address) {
         const keys = await this.#own.ready(connection);
-        const addresses = [...new Set([connection.account, ...(await this.#readersOf(connection, address))])];
+        const addresses = [
+            ...new Set([connection.account, ...(await this.#readersOf(connection, address))]),
+        ];
         const age = performance.now() - (this.#listsReadAt.get(address) ?? -Infinity);
         const keepsList = addresses.length > SMALL_GROUP && age < LIST_REUSE_MS;
-        const published = await Promise.all(addresses.map((one) => this.#people.lookUp(connection, keys, one, { keepsList })));
-        if (!keepsList && addresses.length > SMALL_GROUP) this.#listsReadAt.set(address, performance.now());
+        const published = await Promise.all(
+            addresses.map((one) => this.#people.lookUp(connection, keys, one, { keepsList })),
+        );
+        if (!keepsList && addresses.length > SMALL_GROUP)
+            this.#listsReadAt.set(address, performance.now());
         return published;
     }
 
@@ -160,18 +179,28 @@ export class Sender {
      * @param {string} address
      */
     async #readersOf(connection, address) {
-        if (resourceOf(address)) throw this.#refusal('Private messages through a group cannot be encrypted.');
+        if (resourceOf(address))
+            throw this.#refusal('Private messages through a group cannot be encrypted.');
         const { groups, tools } = this.#base;
         const group = groups.find(address);
         if (!group) return [address];
 
         await group.ready(connection);
-        if (!canEncrypt(group)) throw this.#refusal("Only a private group that shows its members' addresses can be encrypted.");
-        const lists = AFFILIATIONS.map((affiliation) => connection.request('get', adminQuery({ affiliation }), address));
-        const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
+        if (!canEncrypt(group))
+            throw this.#refusal(
+                "Only a private group that shows its members' addresses can be encrypted.",
+            );
+        const lists = AFFILIATIONS.map((affiliation) =>
+            connection.request('get', adminQuery({ affiliation }), address),
+        );
+        const results = await Promise.all(lists)
+            .catch(tools.expectReturn)
+            .catch(tools.ignoreRefusal);
         if (!results) throw this.#refusal('The group does not show its members to this user.');
         const items = results.flatMap((list) => list?.getChildren('item') ?? []);
-        return items.map(({ attrs }) => bare(attrs.jid ?? '')).filter((member) => member.includes('@'));
+        return items
+            .map(({ attrs }) => bare(attrs.jid ?? ''))
+            .filter((member) => member.includes('@'));
     }
 
     /**
@@ -183,7 +212,9 @@ export class Sender {
     #encryptFor(device, started, key) {
         const { picomemo, session } = this.#base;
         if (started && !sendingSession(device, session.clock.now())) addSession(device, started);
-        const current = /** @type {RatchetSession} */ (device.sessions.find(({ identity }) => identity === device.identity));
+        const current = /** @type {RatchetSession} */ (
+            device.sessions.find(({ identity }) => identity === device.identity)
+        );
         return { device: device.id, ...encryptKey(picomemo, current, key) };
     }
 
@@ -194,12 +225,17 @@ export class Sender {
         const isDue = (device) => {
             const [current] = device?.sessions ?? [];
             if (brokenAt === undefined) return Number(current?.unanswered) >= UNANSWERED_MAX;
-            return brokenAt >= (current?.time ?? 0) && session.clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS;
+            return (
+                brokenAt >= (current?.time ?? 0) &&
+                session.clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS
+            );
         };
         if (resourceOf(address) || !isDue(deviceOf(await this.#people.get(address), id))) return;
 
         const keys = await this.#own.ready(connection);
-        const published = await this.#people.lookUp(connection, keys, address, { readsAll: brokenAt !== undefined });
+        const published = await this.#people.lookUp(connection, keys, address, {
+            readsAll: brokenAt !== undefined,
+        });
         const { key, iv } = await encryptText('');
         const encrypted = await vault.locked(async () => {
             const { person, recipients } = await this.#people.learn(published);
@@ -218,14 +254,22 @@ export class Sender {
         if (!encrypted) return;
         const envelope = writeEnvelope({ device: keys.id, iv, keys: [encrypted] });
         connection.send(
-            xml('message', { to: address, type: 'chat', id: randomId() }, envelope, xml('store', { xmlns: ns.HINTS })),
+            xml(
+                'message',
+                { to: address, type: 'chat', id: randomId() },
+                envelope,
+                xml('store', { xmlns: ns.HINTS }),
+            ),
         );
     }
 }
 
 /** Makes it the one for sending. @param {KnownDevice} device @param {RatchetSession} session */
 function addSession(device, session) {
-    device.sessions = withSession(device.sessions, { ...session, time: Math.max(session.time, device.sessions[0]?.time ?? 0) });
+    device.sessions = withSession(device.sessions, {
+        ...session,
+        time: Math.max(session.time, device.sessions[0]?.time ?? 0),
+    });
 }
 
 /** Like `Promise.all`, but no write is still running when the lock is released. @template T @param {Promise<T>[]} work */

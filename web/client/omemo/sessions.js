@@ -37,20 +37,30 @@ const UNCONFIRMED_MS = 7 * 86_400_000;
  * @returns {RatchetSession | undefined}
  */
 export function startSession(picomemo, { store }, bundle, time) {
-    const state = picomemo.initiate(store, bundle, bundle.preKeys[randomBelow(bundle.preKeys.length)]);
-    return state ? { identity: toBase64(bundle.identity), state, time, skipped: [], spare: [] } : undefined;
+    const state = picomemo.initiate(
+        store,
+        bundle,
+        bundle.preKeys[randomBelow(bundle.preKeys.length)],
+    );
+    return state
+        ? { identity: toBase64(bundle.identity), state, time, skipped: [], spare: [] }
+        : undefined;
 }
 
 /** @param {RatchetSession[]} others @param {RatchetSession} session */
 export function withSession(others, session) {
-    return [session, ...others.slice(0, SESSIONS_MAX - 1)].sort((one, other) => other.time - one.time);
+    return [session, ...others.slice(0, SESSIONS_MAX - 1)].sort(
+        (one, other) => other.time - one.time,
+    );
 }
 
 /** @param {{identity: string, sessions: RatchetSession[]}} device @param {number} now */
 export function sendingSession({ identity, sessions }, now) {
     const session = sessions.find((one) => one.identity === identity);
     if (!session || session.hasSharedPreKey) return undefined;
-    return session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS ? session : undefined;
+    return session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS
+        ? session
+        : undefined;
 }
 
 /** Advances the session. @param {Picomemo} picomemo @param {RatchetSession} session @param {Uint8Array} key */
@@ -70,7 +80,13 @@ export function encryptKey(picomemo, session, key) {
  * @param {{time: number, skipsMax: number}} options
  * @returns {Decrypted | 'duplicate' | 'too-far' | 'broken'}
  */
-export function decryptKey(picomemo, { store, usedPreKeys }, sessions, message, { time, skipsMax }) {
+export function decryptKey(
+    picomemo,
+    { store, usedPreKeys },
+    sessions,
+    message,
+    { time, skipsMax },
+) {
     const preKey = usedPreKeys.find(({ id }) => id === message.exchange?.preKeyId);
     /** @type {'too-far' | 'broken'} */
     let failure = 'broken';
@@ -104,7 +120,9 @@ function candidates(sessions, { exchange }) {
     if (!exchange) return sessions;
     const identity = toBase64(exchange.identity);
     const baseKey = toBase64(exchange.baseKey);
-    const known = sessions.find((session) => session.baseKey === baseKey && session.identity === identity);
+    const known = sessions.find(
+        (session) => session.baseKey === baseKey && session.identity === identity,
+    );
     return [known ?? { identity, baseKey, state: '', time: 0, skipped: [], spare: [] }];
 }
 
@@ -125,7 +143,9 @@ class SkippedKeys {
 
     /** @param {string} ratchetKey */
     hasChain(ratchetKey) {
-        return [...this.#skipped.keys(), ...this.#spare.keys()].some((name) => name.startsWith(ratchetKey));
+        return [...this.#skipped.keys(), ...this.#spare.keys()].some((name) =>
+            name.startsWith(ratchetKey),
+        );
     }
 
     /** @param {string} name */

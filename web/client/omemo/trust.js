@@ -29,18 +29,22 @@ import { SKIPPED_MAX } from './sessions.js';
 const DEVICES_MAX = 100;
 
 /** @param {string} identity */
-export const fingerprintOf = (identity) => toHex(fromBase64(identity).subarray(1)).replace(/.{8}(?!$)/g, '$& ');
+export const fingerprintOf = (identity) =>
+    toHex(fromBase64(identity).subarray(1)).replace(/.{8}(?!$)/g, '$& ');
 
 /** @param {Person} person @param {number} id */
 export const deviceOf = (person, id) => person.devices.find((device) => device.id === id);
 
 /** @param {KnownDevice} device */
-export const mayReceive = ({ identity, published, choice }) => published === identity && choice !== 'distrusted';
+export const mayReceive = ({ identity, published, choice }) =>
+    published === identity && choice !== 'distrusted';
 
 /** A device is forgotten only while it is trusted. @param {KnownDevice | undefined} device @param {string} identity */
 export function isTrusted(device, identity) {
     if (!device) return true;
-    return identity === device.identity ? device.choice !== 'distrusted' : Boolean(device.former?.includes(identity));
+    return identity === device.identity
+        ? device.choice !== 'distrusted'
+        : Boolean(device.former?.includes(identity));
 }
 
 /**
@@ -53,14 +57,20 @@ export function isTrusted(device, identity) {
 export function meet(person, id, identity) {
     const known = deviceOf(person, id);
     if (known) {
-        if (identity === known.identity || identity === known.changed || known.former?.includes(identity))
+        if (
+            identity === known.identity ||
+            identity === known.changed ||
+            known.former?.includes(identity)
+        )
             return { device: known };
         Object.assign(known, { changed: identity, published: undefined });
         return { device: known, change: { type: 'changed-key', device: id } };
     }
 
     if (person.devices.length >= DEVICES_MAX) {
-        const unused = person.devices.find((one) => !one.choice && !one.changed && !person.listed?.includes(one.id));
+        const unused = person.devices.find(
+            (one) => !one.choice && !one.changed && !person.listed?.includes(one.id),
+        );
         if (!unused) return {};
         person.devices = person.devices.filter((one) => one !== unused);
     }
@@ -77,11 +87,14 @@ export function meet(person, id, identity) {
  * @param {KnownDevice['choice']} choice
  */
 export function choose(device, fingerprint, choice) {
-    const identity = [device.identity, device.published, device.changed].find((one) => one && fingerprintOf(one) === fingerprint);
+    const identity = [device.identity, device.published, device.changed].find(
+        (one) => one && fingerprintOf(one) === fingerprint,
+    );
     if (!identity) return false;
     if (identity !== device.identity) {
         // The old key keeps its trust for the messages that it has sent.
-        if (device.choice !== 'distrusted') device.former = [...(device.former ?? []), device.identity];
+        if (device.choice !== 'distrusted')
+            device.former = [...(device.former ?? []), device.identity];
         Object.assign(device, { identity, changed: undefined });
     }
     device.choice = choice;
@@ -91,7 +104,12 @@ export function choose(device, fingerprint, choice) {
 /** @param {KnownDevice} device @returns {Device} */
 export function describeDevice({ id, identity, published, changed, choice = 'trusted' }) {
     const current = published ?? changed ?? identity;
-    return { id, fingerprint: fingerprintOf(current), trust: current === identity ? choice : 'changed', isThisDevice: false };
+    return {
+        id,
+        fingerprint: fingerprintOf(current),
+        trust: current === identity ? choice : 'changed',
+        isThisDevice: false,
+    };
 }
 
 /**
@@ -101,7 +119,10 @@ export function describeDevice({ id, identity, published, changed, choice = 'tru
  */
 export function limitSkippedKeys(person, active) {
     let room = SKIPPED_MAX;
-    for (const session of new Set([active, ...person.devices.flatMap((device) => device.sessions)])) {
+    for (const session of new Set([
+        active,
+        ...person.devices.flatMap((device) => device.sessions),
+    ])) {
         session.skipped = session.skipped.slice(Math.max(0, session.skipped.length - room));
         room -= session.skipped.length;
     }

@@ -56,12 +56,16 @@ class Table {
     set(key, value) {
         /** @type {[string, T]} */
         const entry = [key, value];
-        return this.#partOf(key).update((entries) => [...entries.filter(([one]) => one !== key), entry].slice(-this.#entriesMax));
+        return this.#partOf(key).update((entries) =>
+            [...entries.filter(([one]) => one !== key), entry].slice(-this.#entriesMax),
+        );
     }
 
     async clear() {
         const parts = Array.from({ length: this.#parts }, (_, number) => this.#part(number));
-        await Promise.all(parts.map(async (part) => (await part.load()).length > 0 && part.clear()));
+        await Promise.all(
+            parts.map(async (part) => (await part.load()).length > 0 && part.clear()),
+        );
     }
 
     /** @param {string} key */
@@ -117,7 +121,8 @@ export async function openVault(session, { ChatError }) {
             exclusively(async () => {
                 session.assertRunning();
                 const own = await keys.load();
-                if (!own) throw new ChatError('closed', 'The keys of this device have been deleted.');
+                if (!own)
+                    throw new ChatError('closed', 'The keys of this device have been deleted.');
                 return work(own);
             }),
         /** Returns the keys, which can be those that another tab has created meanwhile. @param {() => OwnKeys} generate */

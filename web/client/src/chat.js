@@ -50,15 +50,31 @@ export function createChat(options) {
     const profiles = new Profiles(session);
     const groups = new Groups(session, profiles);
     const feed = new Feed(session, groups);
-    const base = { session, groups, feed, contacts: new Contacts(session), profiles, entries: new Entries({ session, groups }) };
+    const base = {
+        session,
+        groups,
+        feed,
+        contacts: new Contacts(session),
+        profiles,
+        entries: new Entries({ session, groups }),
+    };
     const markers = new Markers(base);
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const { summaries, isCurrent } = new List(parts);
     const push = pushActions(session);
     session.prepare = async () => {
-        const extension = /** @type {import('./cipher.js').Extension | undefined} */ (await options.encryption);
-        session.cipher = await extension?.attach(parts, { Archive, ChatError, Job, expectReturn, ignoreRefusal, logUnexpected });
+        const extension = /** @type {import('./cipher.js').Extension | undefined} */ (
+            await options.encryption
+        );
+        session.cipher = await extension?.attach(parts, {
+            Archive,
+            ChatError,
+            Job,
+            expectReturn,
+            ignoreRefusal,
+            logUnexpected,
+        });
     };
     /** @type {Map<string, Conversation>} */
     const conversations = new Map();
@@ -68,9 +84,15 @@ export function createChat(options) {
         status: session.status,
         conversations: summaries,
         isListCurrent: isCurrent,
-        unread: derive(summaries, (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0),
+        unread: derive(
+            summaries,
+            (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0,
+        ),
         unsent: derive(parts.outbox.entries, (entries) =>
-            entries.map(({ to, failure }) => ({ conversation: to, ...(failure ?? { state: /** @type {const} */ ('queued') }) })),
+            entries.map(({ to, failure }) => ({
+                conversation: to,
+                ...(failure ?? { state: /** @type {const} */ ('queued') }),
+            })),
         ),
         conversation(given) {
             const address = normalise(given);
@@ -80,9 +102,13 @@ export function createChat(options) {
         },
         onMessage: announceMessages(feed),
         onRetraction: (listener) =>
-            feed.arrived.on(({ record }) => record.kind === 'retraction' && listener(record.conversation)),
-        search: async (words, { conversation } = {}) => search(parts, words, conversation && normalise(conversation)),
-        maxFileBytes: () => (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
+            feed.arrived.on(
+                ({ record }) => record.kind === 'retraction' && listener(record.conversation),
+            ),
+        search: async (words, { conversation } = {}) =>
+            search(parts, words, conversation && normalise(conversation)),
+        maxFileBytes: () =>
+            (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
         people: peopleActions(parts),
         groups: new GroupActions(parts),
         push,
@@ -113,7 +139,8 @@ async function logOut(session, push) {
     await succeeds(session.prepared);
     const isReachable = ['connecting', 'online'].includes(session.status.get().state);
     const isSilenced = isReachable && (await succeeds(push.disable().catch(ignoreRefusal)));
-    const isWithdrawn = !session.cipher || (isReachable && (await succeeds(session.cipher.withdraw())));
+    const isWithdrawn =
+        !session.cipher || (isReachable && (await succeeds(session.cipher.withdraw())));
     // An app may leave the page as soon as the state changes, so that comes last.
     await session.disconnect();
     const isRevoked = await succeeds(session.revokeTokens());

@@ -53,7 +53,8 @@ export function decryptRows(cipher, rows, source = 'archive') {
 /** A tab without encryption can take over the entry of another. @param {Cipher | undefined} cipher @param {Entry} entry */
 export function assertCipher(cipher, entry) {
     const needsCipher = entry.isEncrypted || isEncryptedUrl(entry.url ?? entry.uri);
-    if (needsCipher && !cipher) throw new ChatError('cannot-encrypt', 'This client was started without encryption.');
+    if (needsCipher && !cipher)
+        throw new ChatError('cannot-encrypt', 'This client was started without encryption.');
 }
 
 /** @param {Cipher | undefined} cipher @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */

@@ -25,16 +25,22 @@ export class Clock {
     async synchronise(connection) {
         const sent = Date.now();
         const request = xml('time', { xmlns: ns.TIME });
-        const answer = await connection.request('get', request, domainOf(connection.account)).catch(ignoreRefusal);
+        const answer = await connection
+            .request('get', request, domainOf(connection.account))
+            .catch(ignoreRefusal);
         const time = Date.parse(answer?.getChildText('utc') ?? '');
         if (!time) return;
 
         // A clock that agrees with the answer is probably more exact than that.
         const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
         const stored = this.#device.get()?.clockOffsetMs ?? 0;
-        const clockOffsetMs = [0, stored].find((one) => least <= one && one <= most) ?? Math.round((least + most) / 2);
+        const clockOffsetMs =
+            [0, stored].find((one) => least <= one && one <= most) ??
+            Math.round((least + most) / 2);
         this.#offsetMs = clockOffsetMs;
         if (clockOffsetMs !== stored)
-            this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(logUnexpected);
+            this.#device
+                .update((device) => device && { ...device, clockOffsetMs })
+                .catch(logUnexpected);
     }
 }

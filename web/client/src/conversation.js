@@ -23,10 +23,23 @@ const quote = ({ text, file }) =>
 /** The payload that repeats a message with another text. @param {api.Message} message @param {string} text */
 function withText(message, text) {
     const { file, replyTo, elements, isForwarded } = message;
-    const reply = replyTo && { id: replyTo.id, text: quote(replyTo), isEncrypted: replyTo.isEncrypted };
+    const reply = replyTo && {
+        id: replyTo.id,
+        text: quote(replyTo),
+        isEncrypted: replyTo.isEncrypted,
+    };
     const mentions = keepMentions(message, text);
     const isEncrypted = message.encryption && true;
-    return { text, file: file && infoOf(file), url: file?.url, reply, mentions, elements, isForwarded, isEncrypted };
+    return {
+        text,
+        file: file && infoOf(file),
+        url: file?.url,
+        reply,
+        mentions,
+        elements,
+        isForwarded,
+        isEncrypted,
+    };
 }
 
 /** @implements {api.Conversation} */
@@ -54,7 +67,9 @@ export class Conversation {
     /** @param {{around?: api.Message, events?: boolean}} options */
     timeline(options = {}) {
         /** @type {Timeline} */
-        const timeline = new Timeline(this.#parts, this.address, options, () => this.#timelines.delete(timeline));
+        const timeline = new Timeline(this.#parts, this.address, options, () =>
+            this.#timelines.delete(timeline),
+        );
         this.#timelines.add(timeline);
         return timeline;
     }
@@ -62,27 +77,49 @@ export class Conversation {
     /** @param {api.Content} content @param {api.SendOptions} options */
     async send(content, options = {}) {
         const { text, replyTo, mentions, elements } = content;
-        if (text !== undefined && typeof text !== 'string') throw invalid('The text must be a string.');
+        if (text !== undefined && typeof text !== 'string')
+            throw invalid('The text must be a string.');
         const { blob, ...attachment } = checkAttachment(content);
-        if (!text && !attachment.file && !elements?.length) throw invalid('A message needs a text, a file or elements.');
+        if (!text && !attachment.file && !elements?.length)
+            throw invalid('A message needs a text, a file or elements.');
         const reply = replyTo && {
             id: this.#reference(replyTo),
             to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
             text: quote(replyTo),
             isEncrypted: replyTo.encryption && true,
         };
-        const payload = { text, reply, mentions: mentions?.map((mention) => this.#mention(mention)), elements, ...attachment };
+        const payload = {
+            text,
+            reply,
+            mentions: mentions?.map((mention) => this.#mention(mention)),
+            elements,
+            ...attachment,
+        };
         return this.#submit([payload], options, blob);
     }
 
     /** @param {api.Message} message @param {api.SendOptions & {mayBeUnencrypted?: boolean}} options */
-    async forward({ text, file, moreFiles = [], retracted, unsupported, encryption }, options = {}) {
-        if (retracted || unsupported || (file ? !file.url : !text)) throw invalid('This message cannot be forwarded.');
-        if (encryption && !options.mayBeUnencrypted && !this.#parts.session.cipher?.isEncrypted(this.address)) {
-            throw new ChatError('cannot-encrypt', 'The message is encrypted, and this conversation is not.');
+    async forward(
+        { text, file, moreFiles = [], retracted, unsupported, encryption },
+        options = {},
+    ) {
+        if (retracted || unsupported || (file ? !file.url : !text))
+            throw invalid('This message cannot be forwarded.');
+        if (
+            encryption &&
+            !options.mayBeUnencrypted &&
+            !this.#parts.session.cipher?.isEncrypted(this.address)
+        ) {
+            throw new ChatError(
+                'cannot-encrypt',
+                'The message is encrypted, and this conversation is not.',
+            );
         }
         /** @type {Payload[]} */
-        const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({ file: infoOf(one), uri: one.url }));
+        const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
+            file: infoOf(one),
+            uri: one.url,
+        }));
         payloads.push({ ...payloads.pop(), text });
         return this.#submit(
             payloads.map((payload) => ({ ...payload, isForwarded: true })),
@@ -93,18 +130,28 @@ export class Conversation {
     /** @param {api.Message} message @param {string} text @param {Pick<api.Content, 'mentions'>} options */
     async edit(message, text, options = {}) {
         const { key, ids, file, moreFiles } = this.#own(message);
-        if (!ids.id || message.retracted || message.state === 'failed' || (file && !file.url) || moreFiles) {
+        if (
+            !ids.id ||
+            message.retracted ||
+            message.state === 'failed' ||
+            (file && !file.url) ||
+            moreFiles
+        ) {
             throw invalid('This message cannot be edited.');
         }
         if (typeof text !== 'string') throw invalid('The text must be a string.');
         if (!text && !file) throw invalid('A message needs a text.');
         if (['delivered', 'read'].includes(message.state)) {
             // One of the contact's devices has it, so another one's refusal must not stop the edit.
-            this.#parts.feed.forget((record) => record.kind === 'error' && record.target === ids.id);
+            this.#parts.feed.forget(
+                (record) => record.kind === 'error' && record.target === ids.id,
+            );
         }
         // XEP-0308 §4: an edit replaces the whole content.
         const content = withText(message, text);
-        const mentions = (options.mentions ?? content.mentions).map((mention) => this.#mention(mention));
+        const mentions = (options.mentions ?? content.mentions).map((mention) =>
+            this.#mention(mention),
+        );
         await this.#queue({ changes: key, replaces: ids.id, ...content, mentions });
     }
 
@@ -120,11 +167,16 @@ export class Conversation {
     /** @param {api.Message} message */
     async retract(message) {
         const { key, ids, file, moreFiles = [] } = this.#own(message);
-        const isUnsent = this.#parts.outbox.entries.get().some(({ id }) => id === ids.origin) && !ids.stanza;
+        const isUnsent =
+            this.#parts.outbox.entries.get().some(({ id }) => id === ids.origin) && !ids.stanza;
         if (isUnsent && message.state !== 'unconfirmed' && (await this.discard(message))) return;
         const reference = this.#reference(message);
         const retracts = reference === ids.origin ? (ids.id ?? reference) : reference;
-        await this.#queue({ changes: key, retracts, deletes: file && [file, ...moreFiles].flatMap(({ url }) => url ?? []) });
+        await this.#queue({
+            changes: key,
+            retracts,
+            deletes: file && [file, ...moreFiles].flatMap(({ url }) => url ?? []),
+        });
     }
 
     /** @param {api.Message} message */
@@ -132,7 +184,9 @@ export class Conversation {
         const { key, state, ids, text } = message;
         if (state === 'failed' && ids.stanza) {
             // A remote server has refused it after it was stored here, so this is a new message.
-            const edits = this.#parts.outbox.entries.get().filter((entry) => entry.replaces && entry.changes === key);
+            const edits = this.#parts.outbox.entries
+                .get()
+                .filter((entry) => entry.replaces && entry.changes === key);
             await this.#parts.outbox.discard(this.address, key);
             await this.#queue(withText(message, edits.at(-1)?.text ?? text));
         } else {
@@ -151,7 +205,11 @@ export class Conversation {
         const shown = [...this.#timelines].map((timeline) => timeline.get().messages);
         const timeline = shown.find((messages) => messages.some(({ key }) => key === message.key));
         const counted = entries.get(this.address)?.unread ?? unlisted.summary(this.address).unread;
-        const messages = readUpTo(message, timeline, counted + entries.arrived(this.address).length);
+        const messages = readUpTo(
+            message,
+            timeline,
+            counted + entries.arrived(this.address).length,
+        );
         if (messages.length > 0) markers.markRead(messages);
         if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;
         this.#isEndingMark = true;
@@ -167,7 +225,9 @@ export class Conversation {
 
     async delete() {
         await changeFlags(this.#parts, this.address, { deleted: true });
-        await this.#parts.outbox.remove((entry) => entry.to === this.address && Boolean(entry.failure));
+        await this.#parts.outbox.remove(
+            (entry) => entry.to === this.address && Boolean(entry.failure),
+        );
     }
 
     /** @param {string} text */
@@ -197,7 +257,9 @@ export class Conversation {
         const messages = payloads.flatMap(({ text, mentions, ...rest }) => {
             const message = { ...rest, mayBeOvertaken: mayBeOvertaken || undefined };
             const isSplit = separateCaption && text && rest.file;
-            return isSplit ? [message, { text, mentions, isCaption: true }] : { ...message, text, mentions };
+            return isSplit
+                ? [message, { text, mentions, isCaption: true }]
+                : { ...message, text, mentions };
         });
         const added = await this.#inTurn(() => outbox.add(this.address, messages, blob));
         if (waitUntilStored) await Promise.all(added.map(({ id }) => outbox.stored(id)));
@@ -214,7 +276,8 @@ export class Conversation {
     /** A moderator knows addresses that an anonymous group must not learn. @param {api.Mention} mention */
     #mention({ address, nickname, start, end }) {
         if (!address && !nickname) throw invalid('A mention needs an address or a nickname.');
-        const usesAddress = address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
+        const usesAddress =
+            address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
         return usesAddress ? { address, start, end } : { nickname, start, end };
     }
 
@@ -222,9 +285,11 @@ export class Conversation {
     #reference({ conversation, ids }) {
         const { groups, outbox } = this.#parts;
         const isGroup =
-            groups.find(this.address) || outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
+            groups.find(this.address) ||
+            outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
         const id = isGroup ? ids.stanza : (ids.origin ?? ids.id);
-        if (!id || conversation !== this.address) throw invalid('The message has no id in this conversation yet.');
+        if (!id || conversation !== this.address)
+            throw invalid('The message has no id in this conversation yet.');
         return id;
     }
 }

@@ -16,7 +16,12 @@ export class ChatError extends Error {
 
 const TEXT_CHARACTERS = 1000;
 /** These say nothing about the request itself, whichever type the server gives them. */
-const OUTAGES = ['resource-constraint', 'internal-server-error', 'remote-server-timeout', 'temporary-auth-failure'];
+const OUTAGES = [
+    'resource-constraint',
+    'internal-server-error',
+    'remote-server-timeout',
+    'temporary-auth-failure',
+];
 
 /** Reads a stanza error, a stream error or a SASL failure. @param {Element | undefined} element */
 export function errorOf(element) {
@@ -24,7 +29,10 @@ export function errorOf(element) {
     const limit = element?.getChild('file-too-large', ns.UPLOAD);
     if (limit) {
         const bytes = Number(limit.getChildText('max-file-size'));
-        return new ChatError('too-large', bytes ? `The server accepts files of up to ${bytes} bytes.` : 'The file is too large.');
+        return new ChatError(
+            'too-large',
+            bytes ? `The server accepts files of up to ${bytes} bytes.` : 'The file is too large.',
+        );
     }
 
     const code =
@@ -33,7 +41,11 @@ export function errorOf(element) {
             .find((child) => !child.is('text'))
             ?.getName() ?? 'undefined-condition';
     const text = element?.getChildText('text')?.slice(0, TEXT_CHARACTERS);
-    return new ChatError(code, text || code, element?.attrs.type === 'wait' || OUTAGES.includes(code));
+    return new ChatError(
+        code,
+        text || code,
+        element?.attrs.type === 'wait' || OUTAGES.includes(code),
+    );
 }
 
 /** @param {unknown} error @returns {import('../api.js').Reason} */
@@ -66,11 +78,13 @@ export function logUnexpected(error) {
  * @returns {never}
  */
 export function expectReturn(error) {
-    if (error instanceof ChatError && error.code === 'remote-server-not-found') error.isTemporary = true;
+    if (error instanceof ChatError && error.code === 'remote-server-not-found')
+        error.isTemporary = true;
     throw error;
 }
 
-export const offline = (message = 'The server cannot be reached.') => new ChatError('offline', message, true);
+export const offline = (message = 'The server cannot be reached.') =>
+    new ChatError('offline', message, true);
 
 /** @param {string} message */
 export const invalid = (message) => new ChatError('invalid', message);

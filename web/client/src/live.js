@@ -65,7 +65,10 @@ export function derive(source, convert) {
 export function isEqual(one, other) {
     if (one === other) return true;
     if (!one || !other || typeof one !== 'object' || typeof other !== 'object') return false;
-    if (Array.isArray(one)) return one.length === other.length && one.every((item, index) => isEqual(item, other[index]));
+    if (Array.isArray(one))
+        return (
+            one.length === other.length && one.every((item, index) => isEqual(item, other[index]))
+        );
     for (const key in one) {
         if (!isEqual(one[key], other[key])) return false;
     }

@@ -11,7 +11,8 @@ const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+
 export function checkOptions(options) {
     checkPlatform(options.WebSocket);
     const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
-    if (!isSecure && !LOOPBACK_URL.test(options.url)) throw invalid('The URL must start with wss://.');
+    if (!isSecure && !LOOPBACK_URL.test(options.url))
+        throw invalid('The URL must start with wss://.');
     const address = bare(normalise(options.address));
     if (!address.includes('@')) throw invalid('The address must have the form user@domain.');
     return { ...options, address };

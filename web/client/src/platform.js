@@ -5,9 +5,9 @@ import { ChatError } from './errors.js';
 /** The functions that it needs, with advice for the platforms that lack them. */
 const NEEDS = {
     'crypto.getRandomValues': 'In React Native, first import react-native-get-random-values.',
-    'btoa': 'React Native has it since 0.74.',
-    'atob': 'React Native has it since 0.74.',
-    'queueMicrotask': '',
+    btoa: 'React Native has it since 0.74.',
+    atob: 'React Native has it since 0.74.',
+    queueMicrotask: '',
     'performance.now': '',
     'Array.prototype.at': '',
     'String.prototype.normalize': '',
@@ -17,14 +17,21 @@ const NEEDS = {
 /** @param {unknown} Socket The option `WebSocket`. */
 export function checkPlatform(Socket) {
     if (!Socket && !globalThis.WebSocket) {
-        throw new ChatError('invalid', 'Pass the option WebSocket, for example from the package ws.');
+        throw new ChatError(
+            'invalid',
+            'Pass the option WebSocket, for example from the package ws.',
+        );
     }
     /** @param {string} path */
-    const find = (path) => path.split('.').reduce((object, name) => object?.[name], /** @type {any} */ (globalThis));
+    const find = (path) =>
+        path.split('.').reduce((object, name) => object?.[name], /** @type {any} */ (globalThis));
     const missing = Object.entries(NEEDS).filter(([path]) => typeof find(path) !== 'function');
     if (missing.length === 0) return;
     const advice = new Set(missing.map(([, text]) => text).filter(Boolean));
-    throw new ChatError('unsupported', [`This platform lacks ${missing.map(([path]) => path).join(', ')}.`, ...advice].join(' '));
+    throw new ChatError(
+        'unsupported',
+        [`This platform lacks ${missing.map(([path]) => path).join(', ')}.`, ...advice].join(' '),
+    );
 }
 
 /** A random UUID (RFC 9562 §5.4). */
@@ -51,11 +58,15 @@ export function fromBinary(text) {
 export function utf8(text) {
     if (typeof TextEncoder === 'function') return new TextEncoder().encode(text);
     // `encodeURIComponent` throws for half of a surrogate pair.
-    const whole = text.replace(/[\uD800-\uDBFF][\uDC00-\uDFFF]|[\uD800-\uDFFF]/g, (found) => (found[1] ? found : '\uFFFD'));
+    const whole = text.replace(/[\uD800-\uDBFF][\uDC00-\uDFFF]|[\uD800-\uDFFF]/g, (found) =>
+        found[1] ? found : '\uFFFD',
+    );
     return fromBinary(unescape(encodeURIComponent(whole)));
 }
 
 /** @param {Uint8Array} bytes */
 export function fromUtf8(bytes) {
-    return typeof TextDecoder === 'function' ? new TextDecoder().decode(bytes) : decodeURIComponent(escape(binary(bytes)));
+    return typeof TextDecoder === 'function'
+        ? new TextDecoder().decode(bytes)
+        : decodeURIComponent(escape(binary(bytes)));
 }

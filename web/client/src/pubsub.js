@@ -50,10 +50,23 @@ export class Pubsub {
         /** @param {Connection} connection */
         const load = async (connection) => {
             if (!this.#views.has(view)) return;
-            await connection.request('set', pubsub(xml('subscribe', { node, jid: connection.fullAddress })), to);
+            await connection.request(
+                'set',
+                pubsub(xml('subscribe', { node, jid: connection.fullAddress })),
+                to,
+            );
             meanwhile = [];
-            const result = await connection.request('get', pubsub(xml('items', { node, max_items: ITEMS_MAX })), to);
-            items.set([...(result?.getChild('items')?.getChildren('item') ?? []), ...meanwhile].reduce(applyChange, []));
+            const result = await connection.request(
+                'get',
+                pubsub(xml('items', { node, max_items: ITEMS_MAX })),
+                to,
+            );
+            items.set(
+                [...(result?.getChild('items')?.getChildren('item') ?? []), ...meanwhile].reduce(
+                    applyChange,
+                    [],
+                ),
+            );
             meanwhile = undefined;
         };
         const reload = new Job(session, load);
@@ -61,7 +74,8 @@ export class Pubsub {
             session.online.on(() => reload.schedule()),
             session.stanzas.on((stanza) => {
                 const event = stanza.getChild('event', ns.EVENT)?.getChildElements()[0];
-                if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node) return;
+                if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
+                    return;
                 const changes = eventOf(stanza, node)?.getChildElements() ?? [event];
                 meanwhile?.push(...changes);
                 items.set(changes.reduce(applyChange, items.get()));
@@ -71,7 +85,9 @@ export class Pubsub {
             for (const unsubscribe of subscriptions) unsubscribe();
             this.#views.delete(view);
             if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-            const request = pubsub(xml('unsubscribe', { node, jid: session.connection?.fullAddress }));
+            const request = pubsub(
+                xml('unsubscribe', { node, jid: session.connection?.fullAddress }),
+            );
             await session.connection?.request('set', request, to).catch(logUnexpected);
         };
 
@@ -98,5 +114,7 @@ function applyChange(items, change) {
     const { id = '' } = change.attrs;
     const others = items.filter((item) => item.id !== id);
     const [payload] = change.getChildElements();
-    return change.is('item') ? [...others, { id, payload: payload && toPlain(payload) }].slice(-ITEMS_MAX) : others;
+    return change.is('item')
+        ? [...others, { id, payload: payload && toPlain(payload) }].slice(-ITEMS_MAX)
+        : others;
 }

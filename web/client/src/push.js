@@ -10,11 +10,22 @@ import { Job } from './tasks.js';
 /** @param {Parameters<import('../api.js').Push['enable']>[0]} target */
 function fieldsOf(target) {
     if (!('service' in target)) {
-        return { service: 'webpush', endpoint: target.endpoint, p256dh: target.keys?.p256dh, auth: target.keys?.auth };
+        return {
+            service: 'webpush',
+            endpoint: target.endpoint,
+            p256dh: target.keys?.p256dh,
+            auth: target.keys?.auth,
+        };
     }
     const { service, token, silent, sandbox } = target;
-    if (!service || !token || typeof token !== 'string') throw invalid('A push registration needs a service and a token.');
-    return { service, device_id: token, silent: silent ? 'true' : undefined, mode: sandbox ? 'dev' : undefined };
+    if (!service || !token || typeof token !== 'string')
+        throw invalid('A push registration needs a service and a token.');
+    return {
+        service,
+        device_id: token,
+        silent: silent ? 'true' : undefined,
+        mode: sandbox ? 'dev' : undefined,
+    };
 }
 
 /** @param {import('./session.js').Session} session @returns {import('../api.js').Push} */
@@ -29,17 +40,23 @@ export function pushActions(session) {
         if (fields && session.isLoggingOut) return;
 
         const attrs = { ...service, node: session.storage.device.get()?.tag };
-        await connection.request('set', fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs));
+        await connection.request(
+            'set',
+            fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs),
+        );
         enabled = fields;
     }
     const renewal = new Job(session, async () => enabled && register(enabled));
     session.online.on(() => renewal.schedule());
 
     return {
-        key: async () => (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
+        key: async () =>
+            (await session.request('get', xml('vapid', { xmlns: ns.EIDER_PUSH })))?.text() ?? '',
         enable: async (target) => register(fieldsOf(target)),
         async disable(node) {
-            await (node ? session.request('set', xml('disable', { ...service, node })) : register(undefined));
+            await (node
+                ? session.request('set', xml('disable', { ...service, node }))
+                : register(undefined));
         },
     };
 }

@@ -16,14 +16,20 @@ export async function register(options) {
     const connection = new Connection(checkOptions(options));
     const host = domainOf(connection.account);
     /** @param {'get' | 'set'} type @param {import('../vendor/xmpp.js').Child} [content] */
-    const query = (type, content) => connection.request(type, xml('query', { xmlns: ns.REGISTER }, content), host);
+    const query = (type, content) =>
+        connection.request(type, xml('query', { xmlns: ns.REGISTER }, content), host);
 
     try {
         await connection.next((element) => element.is('features'));
         const answer = await answerCaptcha(connection, await query('get'), options.solveCaptcha);
         await query(
             'set',
-            form({ FORM_TYPE: ns.REGISTER, username: userOf(connection.account), password: options.password, ...answer }),
+            form({
+                FORM_TYPE: ns.REGISTER,
+                username: userOf(connection.account),
+                password: options.password,
+                ...answer,
+            }),
         );
     } finally {
         connection.drop();
@@ -38,13 +44,21 @@ export async function register(options) {
 async function answerCaptcha(connection, offer, solve) {
     const challenge = fieldOf(offer, 'challenge');
     if (!challenge) return {};
-    if (!solve) throw new ChatError('unsupported', 'The host requires a CAPTCHA. Pass the option solveCaptcha.');
+    if (!solve)
+        throw new ChatError(
+            'unsupported',
+            'The host requires a CAPTCHA. Pass the option solveCaptcha.',
+        );
 
     const ping = () => {
-        connection.request('get', xml('ping', { xmlns: ns.PING }), domainOf(connection.account)).catch(logUnexpected);
+        connection
+            .request('get', xml('ping', { xmlns: ns.PING }), domainOf(connection.account))
+            .catch(logUnexpected);
         connection.after(PING_MS, ping);
     };
     ping();
-    const picture = new Blob([fromBase64(offer?.getChildText('data') ?? '')], { type: 'image/png' });
+    const picture = new Blob([fromBase64(offer?.getChildText('data') ?? '')], {
+        type: 'image/png',
+    });
     return { challenge, ocr: await solve(picture) };
 }

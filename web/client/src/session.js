@@ -2,7 +2,14 @@
 
 import { xml } from '../vendor/xmpp.js';
 import { Clock } from './clock.js';
-import { ChatError, ignoreRefusal, isPermanent, logUnexpected, offline, reasonOf } from './errors.js';
+import {
+    ChatError,
+    ignoreRefusal,
+    isPermanent,
+    logUnexpected,
+    offline,
+    reasonOf,
+} from './errors.js';
 import { Signal, Value } from './live.js';
 import { RequestCache } from './protocol/cache.js';
 import { Connection } from './protocol/connection.js';
@@ -61,9 +68,13 @@ export class Session {
         this.#login = new Login(options, this.storage);
         this.opened = this.storage.open(options.token);
         this.prepared = this.opened.then(() => this.prepare());
-        this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: 'closed', error: reasonOf(error) }));
+        this.prepared
+            .then(() => this.#run())
+            .catch((error) => this.stop({ state: 'closed', error: reasonOf(error) }));
         // Another tab has logged out.
-        this.storage.device.subscribe((device) => device || this.isStopped || this.stop({ state: 'logged-out' }));
+        this.storage.device.subscribe(
+            (device) => device || this.isStopped || this.stop({ state: 'logged-out' }),
+        );
     }
 
     assertRunning() {
@@ -85,7 +96,9 @@ export class Session {
                     resolve(undefined);
                 };
                 const timer = setTimeout(finish, CONNECTION_WAIT_MS);
-                const unsubscribe = this.status.subscribe(({ state }) => state === 'offline' || finish());
+                const unsubscribe = this.status.subscribe(
+                    ({ state }) => state === 'offline' || finish(),
+                );
             });
         }
         this.assertRunning();
@@ -99,7 +112,14 @@ export class Session {
     }
 
     sendPresence(connection = this.connection) {
-        connection?.send(xml('presence', {}, capabilities(this.cipher?.features), this.show && xml('show', {}, this.show)));
+        connection?.send(
+            xml(
+                'presence',
+                {},
+                capabilities(this.cipher?.features),
+                this.show && xml('show', {}, this.show),
+            ),
+        );
     }
 
     reconnect() {
@@ -134,7 +154,11 @@ export class Session {
         const saving = Promise.all(this.savers.map((save) => save()));
 
         const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
-        await Promise.all([...this.#connections].map((connection) => (mayResend ? connection.drop() : connection.close())));
+        await Promise.all(
+            [...this.#connections].map((connection) =>
+                mayResend ? connection.drop() : connection.close(),
+            ),
+        );
         await saving;
         await this.opened.then(() => this.#settleStore()).catch(logUnexpected);
         this.storage.close();
@@ -169,7 +193,8 @@ export class Session {
             if (this.isStopped) return;
 
             connection.drop();
-            if (isPermanent(error) && !connection.fullAddress) return this.stop({ state: 'logged-out', error: reasonOf(error) });
+            if (isPermanent(error) && !connection.fullAddress)
+                return this.stop({ state: 'logged-out', error: reasonOf(error) });
             await new Promise((resolve) => {
                 const timer = setTimeout(resolve, connection.isInDoubt ? 0 : backoff(failures));
                 this.#endPause = () => resolve(clearTimeout(timer));
@@ -210,11 +235,19 @@ export class Session {
             if (this.services) discovery.catch(logUnexpected);
             else await discovery;
 
-            const ownCarbons = xml('enable', { xmlns: ns.CARBONS }, xml('own', { xmlns: ns.EIDER_CARBONS }));
+            const ownCarbons = xml(
+                'enable',
+                { xmlns: ns.CARBONS },
+                xml('own', { xmlns: ns.EIDER_CARBONS }),
+            );
             const preparations = [
                 connection.request('set', ownCarbons).catch(ignoreRefusal),
-                connection.request('set', xml('skip-replay', { xmlns: ns.EIDER_MUCSUB })).catch(ignoreRefusal),
-                connection.request('set', xml('skip-fetch', { xmlns: ns.EIDER_OFFLINE })).catch(ignoreRefusal),
+                connection
+                    .request('set', xml('skip-replay', { xmlns: ns.EIDER_MUCSUB }))
+                    .catch(ignoreRefusal),
+                connection
+                    .request('set', xml('skip-fetch', { xmlns: ns.EIDER_OFFLINE }))
+                    .catch(ignoreRefusal),
                 this.clock.synchronise(connection),
             ];
             // Presence starts the notifications, so no change falls between them and the loaded state.

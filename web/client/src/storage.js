@@ -99,7 +99,10 @@ export class Stored extends Value {
 class StoredOutbox extends Stored {
     /** @override @param {Entry[]} entries */
     toStore(entries) {
-        const failure = { state: 'failed', error: { code: 'cannot-encrypt', message: 'This version cannot encrypt.' } };
+        const failure = {
+            state: 'failed',
+            error: { code: 'cannot-encrypt', message: 'This version cannot encrypt.' },
+        };
         return entries.map((entry) => {
             const { id, to, time, tab } = entry;
             return entry.isEncrypted ? { id, to, time, tab, failure, hidden: entry } : entry;
@@ -128,14 +131,38 @@ export class AccountStorage {
         this.device = new Stored(store, `${account}/device`, /** @type {Device | null} */ (null));
         this.outbox = new StoredOutbox(store, `${account}/outbox`, []);
         this.drafts = new Stored(store, `${account}/drafts`, /** @type {Draft[]} */ ([]));
-        this.invitations = new Stored(store, `${account}/invitations`, /** @type {Invitation[]} */ ([]));
-        this.refusals = new Stored(store, `${account}/refusals`, /** @type {MessageRecord[]} */ ([]));
-        this.marks = new Stored(store, `${account}/marks`, /** @type {import('./messages/markers.js').Mark[]} */ ([]));
-        this.#values = [this.device, this.outbox, this.drafts, this.invitations, this.refusals, this.marks];
+        this.invitations = new Stored(
+            store,
+            `${account}/invitations`,
+            /** @type {Invitation[]} */ ([]),
+        );
+        this.refusals = new Stored(
+            store,
+            `${account}/refusals`,
+            /** @type {MessageRecord[]} */ ([]),
+        );
+        this.marks = new Stored(
+            store,
+            `${account}/marks`,
+            /** @type {import('./messages/markers.js').Mark[]} */ ([]),
+        );
+        this.#values = [
+            this.device,
+            this.outbox,
+            this.drafts,
+            this.invitations,
+            this.refusals,
+            this.marks,
+        ];
         /** Each tab follows the server's list by itself, so these are read only once. */
         this.list = Array.from(
             { length: LIST_PARTS },
-            (_, number) => new Stored(store, `${account}/list/${number}`, /** @type {ListPart | null} */ (null)),
+            (_, number) =>
+                new Stored(
+                    store,
+                    `${account}/list/${number}`,
+                    /** @type {ListPart | null} */ (null),
+                ),
         );
     }
 
@@ -212,7 +239,11 @@ export class AccountStorage {
     }
 
     async clearList() {
-        await Promise.all(this.list.map(async (part) => (await part.load().catch(() => true)) && part.replace(null)));
+        await Promise.all(
+            this.list.map(
+                async (part) => (await part.load().catch(() => true)) && part.replace(null),
+            ),
+        );
     }
 
     close() {

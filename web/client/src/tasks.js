@@ -5,7 +5,8 @@ import { isPermanent, logUnexpected } from './errors.js';
 /** @import { Connection } from './protocol/connection.js' */
 
 /** Milliseconds before the next attempt. The jitter spreads out the clients of a failed server. @param {number} failures */
-export const backoff = (failures) => Math.min(30_000, 500 * 2 ** failures) * (0.5 + Math.random() / 2);
+export const backoff = (failures) =>
+    Math.min(30_000, 500 * 2 ** failures) * (0.5 + Math.random() / 2);
 
 /** Returns a function that runs its callers' work one after the other. */
 export function serial() {
@@ -41,9 +42,14 @@ export class Job {
     schedule(delayMs = 0) {
         const { connection } = this.#session;
         const due = performance.now() + delayMs;
-        if (!connection || (this.#planned?.connection === connection && this.#planned.due <= due)) return;
+        if (!connection || (this.#planned?.connection === connection && this.#planned.due <= due))
+            return;
         this.#planned?.cancel();
-        this.#planned = { connection, due, cancel: connection.after(delayMs, () => this.#inTurn(() => this.#run(connection))) };
+        this.#planned = {
+            connection,
+            due,
+            cancel: connection.after(delayMs, () => this.#inTurn(() => this.#run(connection))),
+        };
     }
 
     /** @param {Connection} connection */

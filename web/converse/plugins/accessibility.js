@@ -4,7 +4,11 @@ import { texts } from './texts.js';
 
 /** @type {Record<string, Record<string, string>>} */
 const ATTRIBUTES = {
-    'converse-controlbox-navback converse-icon': { role: 'button', tabindex: '0', 'aria-label': texts.back },
+    'converse-controlbox-navback converse-icon': {
+        role: 'button',
+        tabindex: '0',
+        'aria-label': texts.back,
+    },
     'converse-chat-content': { tabindex: '0' },
     'converse-popover button': { 'aria-label': texts.help },
     'a.open-room, a.dropdown-item:not([href])': { role: 'button', tabindex: '0' },
@@ -29,11 +33,17 @@ export function accessibility() {
         }
         // Some labels refer to the name of their field instead of its id.
         for (const label of document.querySelectorAll('label')) {
-            if (!label.control) label.parentElement?.querySelector('input')?.setAttribute('aria-label', label.textContent ?? '');
+            if (!label.control)
+                label.parentElement
+                    ?.querySelector('input')
+                    ?.setAttribute('aria-label', label.textContent ?? '');
         }
         for (const [selector, attributes] of Object.entries(ATTRIBUTES)) {
-            for (const element of document.querySelectorAll(`:is(${selector}):not([data-repaired])`)) {
-                for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+            for (const element of document.querySelectorAll(
+                `:is(${selector}):not([data-repaired])`,
+            )) {
+                for (const [name, value] of Object.entries(attributes))
+                    element.setAttribute(name, value);
                 element.toggleAttribute('data-repaired');
             }
         }
@@ -43,6 +53,11 @@ export function accessibility() {
         isScheduled = true;
     }).observe(document.body, { childList: true, subtree: true });
     document.addEventListener('keydown', ({ key, target }) => {
-        if (key === 'Enter' && target instanceof HTMLElement && target.matches('[data-repaired][role=button]')) target.click();
+        if (
+            key === 'Enter' &&
+            target instanceof HTMLElement &&
+            target.matches('[data-repaired][role=button]')
+        )
+            target.click();
     });
 }

@@ -7,7 +7,11 @@ const BOOKMARKS = 'urn:xmpp:bookmarks:1';
 
 /** @param {import('./common.js').Converse} converse */
 export function followBookmarks(converse) {
-    const { api, env: { stx }, state } = converse;
+    const {
+        api,
+        env: { stx },
+        state,
+    } = converse;
 
     /** @param {string} jid */
     async function remove(jid) {
@@ -27,18 +31,30 @@ export function followBookmarks(converse) {
 
     api.listen.on('addClientFeatures', () => api.disco.own.features.add(`${BOOKMARKS}+notify`));
     onConnected(converse, async () => {
-        api.connection.get().addHandler((stanza) => {
-            const isOwn = stanza.getAttribute('from') === converse.session.get('bare_jid');
-            if (isOwn && stanza.querySelector(`:scope > event > items[node="${BOOKMARKS}"]`)) apply(stanza);
-            return true;
-        }, 'http://jabber.org/protocol/pubsub#event', 'message');
+        api.connection.get().addHandler(
+            (stanza) => {
+                const isOwn = stanza.getAttribute('from') === converse.session.get('bare_jid');
+                if (isOwn && stanza.querySelector(`:scope > event > items[node="${BOOKMARKS}"]`))
+                    apply(stanza);
+                return true;
+            },
+            'http://jabber.org/protocol/pubsub#event',
+            'message',
+        );
         await api.waitUntil('bookmarksInitialized');
         const items = stx`<pubsub xmlns="http://jabber.org/protocol/pubsub"><items node="${BOOKMARKS}"/></pubsub>`;
-        const cached = state.chatboxes.filter((chat) => chat.get('bookmarked') && !chat.get('closed'));
+        const cached = state.chatboxes.filter(
+            (chat) => chat.get('bookmarked') && !chat.get('closed'),
+        );
         const reply = await request(converse, 'get', items);
         if (!reply) return;
         await apply(reply);
-        const current = new Set([...reply.querySelectorAll('items > item')].map(({ id }) => id.toLowerCase()));
-        cached.map((room) => room.get('jid') ?? '').filter((jid) => !current.has(jid)).forEach(remove);
+        const current = new Set(
+            [...reply.querySelectorAll('items > item')].map(({ id }) => id.toLowerCase()),
+        );
+        cached
+            .map((room) => room.get('jid') ?? '')
+            .filter((jid) => !current.has(jid))
+            .forEach(remove);
     });
 }

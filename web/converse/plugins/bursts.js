@@ -20,7 +20,9 @@ export function messageBursts({ api, exports }) {
     const queues = new Map();
     exports.handleMessageStanza = async (stanza) => {
         const sender = stanza.getAttribute('from')?.split('/')[0];
-        const handled = Promise.resolve(queues.get(sender)).then(() => handle(stanza)).catch(console.error);
+        const handled = Promise.resolve(queues.get(sender))
+            .then(() => handle(stanza))
+            .catch(console.error);
         queues.set(sender, handled);
         await handled;
         if (queues.get(sender) === handled) queues.delete(sender);
@@ -30,7 +32,11 @@ export function messageBursts({ api, exports }) {
     /** @type {Map<string, Promise<unknown>>} */
     const creating = new Map();
     api.chatboxes.create = async (jid, ...rest) => {
-        if (!creating.has(jid)) creating.set(jid, create(jid, ...rest).finally(() => creating.delete(jid)));
+        if (!creating.has(jid))
+            creating.set(
+                jid,
+                create(jid, ...rest).finally(() => creating.delete(jid)),
+            );
         return creating.get(jid);
     };
 
@@ -44,7 +50,10 @@ export function messageBursts({ api, exports }) {
         if (waiting !== undefined) return;
         countUnread.call(this, message);
         setTimeout(() => {
-            if (this.isHidden()) this.save({ num_unread: Number(this.get('num_unread')) + (uncounted.get(this) ?? 0) });
+            if (this.isHidden())
+                this.save({
+                    num_unread: Number(this.get('num_unread')) + (uncounted.get(this) ?? 0),
+                });
             uncounted.delete(this);
         }, QUIET_MS);
     };

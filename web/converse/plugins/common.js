@@ -167,7 +167,11 @@
  */
 export async function request({ api, env, session }, type, payload, to = session.get('bare_jid')) {
     if (!api.connection.connected()) return null;
-    const reply = await api.sendIQ(env.stx`<iq xmlns="jabber:client" type="${type}" to="${to}">${payload}</iq>`, 20_000, false);
+    const reply = await api.sendIQ(
+        env.stx`<iq xmlns="jabber:client" type="${type}" to="${to}">${payload}</iq>`,
+        20_000,
+        false,
+    );
     return reply?.getAttribute?.('type') === 'result' ? reply : null;
 }
 
@@ -185,7 +189,8 @@ export function onConnected({ api }, listener) {
  * @param {Converse} converse
  * @param {{jid: string, isRoom: boolean}} chat
  */
-export const openChat = ({ api }, { jid, isRoom }) => (isRoom ? api.rooms : api.chats).open(jid, {}, true);
+export const openChat = ({ api }, { jid, isRoom }) =>
+    (isRoom ? api.rooms : api.chats).open(jid, {}, true);
 
 /**
  * Adds an element to the top of the sidebar, which Converse renders again after each login.
@@ -194,7 +199,8 @@ export const openChat = ({ api }, { jid, isRoom }) => (isRoom ? api.rooms : api.
  */
 export function addToSidebar({ api }, element) {
     api.listen.on('controlBoxInitialized', (/** @type {Element} */ sidebar) => {
-        const add = () => element.isConnected || sidebar.querySelector('#chatrooms')?.before(element);
+        const add = () =>
+            element.isConnected || sidebar.querySelector('#chatrooms')?.before(element);
         new MutationObserver(add).observe(sidebar, { childList: true, subtree: true });
         add();
     });

@@ -4,9 +4,14 @@
 const INPUT_METHOD_KEY = 229;
 
 export function inputMethods() {
-    addEventListener('keydown', (event) => {
-        const isComposing = event.isComposing || event.keyCode === INPUT_METHOD_KEY;
-        // Letters pass, so that the other side sees that the user is typing.
-        if (isComposing && /^(Enter|Escape|Tab|Arrow)/.test(event.key)) event.stopImmediatePropagation();
-    }, { capture: true });
+    addEventListener(
+        'keydown',
+        (event) => {
+            const isComposing = event.isComposing || event.keyCode === INPUT_METHOD_KEY;
+            // Letters pass, so that the other side sees that the user is typing.
+            if (isComposing && /^(Enter|Escape|Tab|Arrow)/.test(event.key))
+                event.stopImmediatePropagation();
+        },
+        { capture: true },
+    );
 }

@@ -5,9 +5,15 @@
 export function dropRemovedContacts({ api, state }) {
     api.listen.on('roster', (/** @type {Element} */ reply) => {
         if (reply.getAttribute('type') !== 'result' || !reply.querySelector('query')) return;
-        const current = new Set([...reply.querySelectorAll('item')].map((item) => item.getAttribute('jid')));
+        const current = new Set(
+            [...reply.querySelectorAll('item')].map((item) => item.getAttribute('jid')),
+        );
         // Converse also lists contact requests, and strangers who have written.
-        const saved = state.roster?.filter((contact) => contact.get('subscription') && !contact.get('requesting'));
-        saved?.filter((contact) => !current.has(contact.get('jid') ?? '')).forEach((contact) => contact.destroy());
+        const saved = state.roster?.filter(
+            (contact) => contact.get('subscription') && !contact.get('requesting'),
+        );
+        saved
+            ?.filter((contact) => !current.has(contact.get('jid') ?? ''))
+            .forEach((contact) => contact.destroy());
     });
 }

@@ -14,7 +14,10 @@ import { texts } from './texts.js';
  * @param {unknown} content
  */
 export function showDialog({ env: { html, render } }, title, content) {
-    const dialog = Object.assign(document.createElement('dialog'), { ariaLabel: title, onclose: () => dialog.remove() });
+    const dialog = Object.assign(document.createElement('dialog'), {
+        ariaLabel: title,
+        onclose: () => dialog.remove(),
+    });
     const close = html`<button class="action" @click=${() => dialog.close()}>${texts.close}</button>`;
     render(html`<h2>${title}</h2>${content}${close}`, dialog);
     document.getElementById('conversejs')?.append(dialog);
@@ -29,25 +32,41 @@ export function showDialog({ env: { html, render } }, title, content) {
  */
 export function showSearch(converse, { title, label, words, find }) {
     const { html, render } = converse.env;
-    const input = Object.assign(document.createElement('input'), { className: 'form-control', maxLength: 100, value: words });
-    const output = Object.assign(document.createElement('div'), { className: 'chat-list', ariaLive: 'polite' });
+    const input = Object.assign(document.createElement('input'), {
+        className: 'form-control',
+        maxLength: 100,
+        value: words,
+    });
+    const output = Object.assign(document.createElement('div'), {
+        className: 'chat-list',
+        ariaLive: 'polite',
+    });
     let newest = words;
     /** @param {Result} result */
-    const item = (result) => html`<li><button @click=${() => openChat(converse, result).then(() => dialog.close())}>
+    const item = (
+        result,
+    ) => html`<li><button @click=${() => openChat(converse, result).then(() => dialog.close())}>
         <bdi class="recent-name">${result.name}</bdi><small>${result.date}</small><bdi class="recent-text">${result.text}</bdi>
     </button></li>`;
     /** @param {Event} [event] */
     async function search(event) {
         event?.preventDefault();
-        const wanted = newest = input.value.trim();
+        const wanted = (newest = input.value.trim());
         const results = await find(wanted);
         if (wanted !== newest) return;
         const note = results ? texts.nothingFound : texts.failed;
-        render(results?.length ? html`<ul>${results.map(item)}</ul>` : wanted && html`<p>${note}</p>`, output);
+        render(
+            results?.length ? html`<ul>${results.map(item)}</ul>` : wanted && html`<p>${note}</p>`,
+            output,
+        );
     }
-    const dialog = showDialog(converse, title, html`
+    const dialog = showDialog(
+        converse,
+        title,
+        html`
         <form @submit=${search}><label>${label}${input}</label><button class="btn btn-primary">${texts.search}</button></form>
-        ${output}`);
+        ${output}`,
+    );
     search();
 }
 

@@ -25,13 +25,16 @@ function author({ from, from_muc, occupant_id }) {
  * @type {(chat: Chat, id: string | undefined, other: Message) => StoredMessage | undefined}
  */
 const findMessage = (chat, id, other) =>
-    chat.messages.find(({ attributes }) => attributes.msgid === id && author(attributes) === author(other));
+    chat.messages.find(
+        ({ attributes }) => attributes.msgid === id && author(attributes) === author(other),
+    );
 
 /**
  * The stanza-ids that a room gave to the first and to the newest version of a message.
  * @type {(chat: Chat, message: StoredMessage) => (string | undefined)[]}
  */
-const roomIds = (chat, message) => [message.get(FIRST_ID), message.get(`stanza_id ${chat.get('jid')}`)].filter(Boolean);
+const roomIds = (chat, message) =>
+    [message.get(FIRST_ID), message.get(`stanza_id ${chat.get('jid')}`)].filter(Boolean);
 
 /**
  * Combines a message with its other version, if the chat has one. Returns whether nothing is left for Converse to do.
@@ -44,11 +47,19 @@ async function mergeVersions(api, chat, message) {
     const known = findMessage(chat, id, message);
     const edited = known?.get('edited');
     const key = /** @type {const} */ (`stanza_id ${chat.get('jid')}`);
-    const isOutdated = edited && message.is_delayed && compare(message, { time: edited, rank: known?.attributes.edit_rank }) < 0;
+    const isOutdated =
+        edited &&
+        message.is_delayed &&
+        compare(message, { time: edited, rank: known?.attributes.edit_rank }) < 0;
     if (message.replace_id && !isOutdated) {
         // Converse looks for the edited message by id and full address, and overwrites all its attributes.
         const { from, rank } = known?.attributes ?? message;
-        Object.assign(message, { msgid: known ? message.msgid : id, from, rank, edit_rank: message.rank });
+        Object.assign(message, {
+            msgid: known ? message.msgid : id,
+            from,
+            rank,
+            edit_rank: message.rank,
+        });
         if (known && !edited) known.save({ [FIRST_ID]: known.get(key) });
         return false;
     }
@@ -74,9 +85,15 @@ function applyRetractions(chat) {
     chat.messages.forEach(({ attributes: retraction }) => {
         const id = retraction.dangling_retraction && retraction.retracted_id;
         if (!id) return;
-        const message = findMessage(chat, id, retraction)
-            ?? chat.messages.find((one) => roomIds(chat, one).includes(id) && author(one.attributes) === author(retraction));
-        if (message && !message.get('retracted')) message.save({ retracted: retraction.retracted, editable: false });
+        const message =
+            findMessage(chat, id, retraction) ??
+            chat.messages.find(
+                (one) =>
+                    roomIds(chat, one).includes(id) &&
+                    author(one.attributes) === author(retraction),
+            );
+        if (message && !message.get('retracted'))
+            message.save({ retracted: retraction.retracted, editable: false });
     });
 }
 
@@ -87,11 +104,18 @@ function applyRetractions(chat) {
 function retractByStanzaId(room) {
     const retract = room.retractOwnMessage;
     room.retractOwnMessage = async function (message) {
-        const isOnItsWay = !roomIds(this, message).length && !message.get('received') && !message.get('error');
-        if (isOnItsWay) await new Promise((resolve) => message.once('change:received change:error', resolve));
+        const isOnItsWay =
+            !roomIds(this, message).length && !message.get('received') && !message.get('error');
+        if (isOnItsWay)
+            await new Promise((resolve) => message.once('change:received change:error', resolve));
         const [id = message.get('id')] = roomIds(this, message);
         const save = message.save.bind(message);
-        return retract.call(this, { ...message, get: (name) => (name === 'id' ? id : message.get(name)), set: save, save });
+        return retract.call(this, {
+            ...message,
+            get: (name) => (name === 'id' ? id : message.get(name)),
+            set: save,
+            save,
+        });
     };
 }
 
@@ -103,7 +127,8 @@ function retractByStanzaId(room) {
 function isNewestReaction(chat, reaction) {
     const key = `${author(reaction)} ${reaction.reaction_to_id}`;
     chat.reactionTimes ??= new Map();
-    if (reaction.is_delayed && compare(reaction, chat.reactionTimes.get(key) ?? reaction) < 0) return false;
+    if (reaction.is_delayed && compare(reaction, chat.reactionTimes.get(key) ?? reaction) < 0)
+        return false;
     chat.reactionTimes.set(key, { time: reaction.time, rank: reaction.rank });
     return true;
 }
@@ -114,13 +139,14 @@ function isNewestReaction(chat, reaction) {
  * @param {Message} incoming
  */
 function keepPosition(stored, changes, incoming) {
-    if (incoming.reaction_to_id || incoming.replace_id) return { ...changes, time: stored.get('time') };
+    if (incoming.reaction_to_id || incoming.replace_id)
+        return { ...changes, time: stored.get('time') };
     return { ...changes, rank: incoming.rank ?? stored.attributes.rank };
 }
 
 /** @type {(chat: Chat, queries: object[], message: Message) => object[]} */
 const addFirstVersion = (_, queries, { reaction_to_id }) =>
-    (reaction_to_id ? [...queries, { [FIRST_ID]: reaction_to_id }] : queries);
+    reaction_to_id ? [...queries, { [FIRST_ID]: reaction_to_id }] : queries;
 
 /** @type {Map<string | undefined, number | undefined>} The rank of each page's first message, by its stanza-id. */
 const pageStarts = new Map();
@@ -130,9 +156,23 @@ const pageStarts = new Map();
  * @param {string | undefined} account
  * @param {Page} page
  */
-function rankPage(account, { query: { rsm: { before } }, chatbox, messages }) {
-    const key = /** @type {const} */ (`stanza_id ${chatbox.occupants ? chatbox.get('jid') : account}`);
-    const next = pageStarts.get(before) ?? chatbox.messages.find((one) => one.get(key) === before)?.attributes.rank ?? 0;
+function rankPage(
+    account,
+    {
+        query: {
+            rsm: { before },
+        },
+        chatbox,
+        messages,
+    },
+) {
+    const key = /** @type {const} */ (
+        `stanza_id ${chatbox.occupants ? chatbox.get('jid') : account}`
+    );
+    const next =
+        pageStarts.get(before) ??
+        chatbox.messages.find((one) => one.get(key) === before)?.attributes.rank ??
+        0;
     const end = before ? next : Date.now();
     messages.forEach((message, index) => (message.rank = end - messages.length + index));
     pageStarts.set(messages[0]?.[key], messages[0]?.rank);
@@ -156,7 +196,11 @@ function updateHeadings() {
     /** @type {NodeListOf<Element & {requestUpdate(): void}>} */
     const messages = this.querySelectorAll('converse-chat-message');
     for (const message of messages) {
-        if (predecessors.has(message) && predecessors.get(message) !== message.previousElementSibling) message.requestUpdate();
+        if (
+            predecessors.has(message) &&
+            predecessors.get(message) !== message.previousElementSibling
+        )
+            message.requestUpdate();
         predecessors.set(message, message.previousElementSibling);
     }
 }
@@ -166,7 +210,9 @@ export function consistentHistory(converse) {
     const { api, exports } = converse;
     api.elements.registry['converse-message-history'].prototype.updated = updateHeadings;
     retractByStanzaId(exports.MUC.prototype);
-    api.listen.on('MAMResult', (/** @type {Page} */ page) => rankPage(converse.session.get('bare_jid'), page));
+    api.listen.on('MAMResult', (/** @type {Page} */ page) =>
+        rankPage(converse.session.get('bare_jid'), page),
+    );
     api.listen.on('getUpdatedMessageAttributes', keepPosition);
     api.listen.on('getDuplicateMessageQueries', addFirstVersion);
     /** @type {(one: StoredMessage, other: StoredMessage) => number} */
@@ -179,7 +225,11 @@ export function consistentHistory(converse) {
         prototype.onMessage = async function (message) {
             if (message.reaction_to_id) {
                 if (!isNewestReaction(this, message)) return;
-            } else if (message.msgid && textOf(message) && await mergeVersions(api, this, message)) {
+            } else if (
+                message.msgid &&
+                textOf(message) &&
+                (await mergeVersions(api, this, message))
+            ) {
                 return;
             }
             await onMessage.call(this, message);

@@ -22,13 +22,14 @@ const timeout = () => new Promise((resolve) => setTimeout(resolve, TIMEOUT_MS));
  * Takes the lowest number that no other tab has, until this one is closed.
  * @returns {Promise<number>}
  */
-const claimTab = (number = 1) => new Promise((resolve) => {
-    navigator.locks.request(`tab ${number}`, { ifAvailable: true }, (lock) => {
-        resolve(lock ? number : claimTab(number + 1));
-        return lock && new Promise(() => {});
+const claimTab = (number = 1) =>
+    new Promise((resolve) => {
+        navigator.locks.request(`tab ${number}`, { ifAvailable: true }, (lock) => {
+            resolve(lock ? number : claimTab(number + 1));
+            return lock && new Promise(() => {});
+        });
     });
-});
-const tab = navigator.locks && await claimTab();
+const tab = navigator.locks && (await claimTab());
 
 /**
  * @param {Converse} converse
@@ -41,12 +42,17 @@ async function logIn({ api, env: { stx, Strophe }, state }, connection, mechanis
     let answer;
     connection._sasl_data = {};
     if (!usesToken) answer = await passwordLogin(stx, connection, mechanism);
-    else if (stored?.jid === jid) answer = await exchange(connection, await tokenRequest(stx, stored, { invalidate: false }));
+    else if (stored?.jid === jid)
+        answer = await exchange(connection, await tokenRequest(stx, stored, { invalidate: false }));
     if (answer?.localName !== 'success') {
         // A fresh page is refused too, but shows nothing of the account.
         if (usesToken && connection.reconnecting) return location.reload();
-        if (usesToken && answer?.querySelector('credentials-expired')) localStorage.removeItem(LOGIN);
-        return connection._changeConnectStatus(Strophe.Status.AUTHFAIL, usesToken ? texts.loginEnded : null);
+        if (usesToken && answer?.querySelector('credentials-expired'))
+            localStorage.removeItem(LOGIN);
+        return connection._changeConnectStatus(
+            Strophe.Status.AUTHFAIL,
+            usesToken ? texts.loginEnded : null,
+        );
     }
     finishLogin(connection, answer);
     const token = answer.querySelector('token')?.getAttribute('token');
@@ -63,13 +69,18 @@ function useTokens(converse) {
     const classicLogin = connection.authenticate.bind(connection);
     let offersTokens = false;
     connection.xmlInput = (element) => {
-        if (element.querySelector?.('features > mechanisms')) offersTokens = element.getElementsByTagNameNS(FAST, '*').length > 0;
+        if (element.querySelector?.('features > mechanisms'))
+            offersTokens = element.getElementsByTagNameNS(FAST, '*').length > 0;
     };
     connection.authenticate = (mechanisms) => {
-        const best = connection.sortMechanismsByPriority(mechanisms).find((mechanism) => mechanism.test(connection));
+        const best = connection
+            .sortMechanismsByPriority(mechanisms)
+            .find((mechanism) => mechanism.test(connection));
         if (best && offersTokens && converse.state.config.get('trusted')) {
             // Tabs log in one at a time, because a login may replace the token.
-            navigator.locks.request(LOGIN, () => Promise.race([logIn(converse, connection, best), timeout()]));
+            navigator.locks.request(LOGIN, () =>
+                Promise.race([logIn(converse, connection, best), timeout()]),
+            );
         } else if (connection.pass === USE_TOKEN) {
             localStorage.removeItem(LOGIN);
             connection._changeConnectStatus(converse.env.Strophe.Status.AUTHFAIL, texts.loginEnded);
@@ -105,13 +116,16 @@ export function stayLoggedIn(converse) {
     if (!tab) return;
     api.listen.on('connectionInitialized', () => useTokens(converse));
     api.listen.on('beforeLogout', () => forgetToken(converse));
-    api.listen.on('login', async (/** @type {unknown} */ _, /** @type {{jid?: string}} */ attempt) => {
-        // The stored address has a resource if the page was reloaded.
-        const jid = localStorage.getItem('conversejs-session-jid');
-        if (attempt.jid || !jid || jid.split('/')[0] !== storedLogin()?.jid) return attempt;
-        await api.user.login(jid, USE_TOKEN);
-        return { success: true };
-    });
+    api.listen.on(
+        'login',
+        async (/** @type {unknown} */ _, /** @type {{jid?: string}} */ attempt) => {
+            // The stored address has a resource if the page was reloaded.
+            const jid = localStorage.getItem('conversejs-session-jid');
+            if (attempt.jid || !jid || jid.split('/')[0] !== storedLogin()?.jid) return attempt;
+            await api.user.login(jid, USE_TOKEN);
+            return { success: true };
+        },
+    );
     // The server allows a client several sessions only if their resources differ after "#tab". A browser that comes back replaces
     // its old session in this way, and so gets the messages that wait there.
     const prototype = env.Strophe.Connection.prototype;
@@ -128,6 +142,7 @@ export function stayLoggedIn(converse) {
     });
     // Converse reads this box only with a password, but it also applies to the sign-in at a provider.
     document.addEventListener('change', ({ target }) => {
-        if (target instanceof HTMLInputElement && target.name === 'trusted') state.config.save({ trusted: target.checked });
+        if (target instanceof HTMLInputElement && target.name === 'trusted')
+            state.config.save({ trusted: target.checked });
     });
 }

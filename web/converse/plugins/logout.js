@@ -25,6 +25,8 @@ function clearOwnPage() {
 export function clearAtLogout(converse) {
     converse.api.listen.on('logout', () => {
         // The next user must find neither the password in the form nor the recent chats.
-        Promise.all([...Object.values(converse.storage).map(clear), clearOwnPage()]).finally(() => location.replace(location.pathname));
+        Promise.all([...Object.values(converse.storage).map(clear), clearOwnPage()]).finally(() =>
+            location.replace(location.pathname),
+        );
     });
 }

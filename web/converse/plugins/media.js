@@ -11,7 +11,9 @@ const FILE_TYPES = {
 /** @param {string} url */
 function kindOf(url) {
     const path = url.match(/^(?:https?|aesgcm):\/\/[^/\s]+(\/[^\s?#]*)(?:[?#]\S*)?$/)?.[1] ?? '';
-    return /** @type {const} */ (['photo', 'voice', 'video']).find((kind) => FILE_TYPES[kind].test(path));
+    return /** @type {const} */ (['photo', 'voice', 'video']).find((kind) =>
+        FILE_TYPES[kind].test(path),
+    );
 }
 
 /**
@@ -27,8 +29,12 @@ export function preview(text) {
  * Whether a message starts a call (XEP-0353, XEP-0482).
  * @param {Element | null} message
  */
-export const isCall = (message) => [...(message?.children ?? [])].some(({ namespaceURI, localName }) =>
-    ['urn:xmpp:jingle-message:0 propose', 'urn:xmpp:call-invites:0 invite'].includes(`${namespaceURI} ${localName}`));
+export const isCall = (message) =>
+    [...(message?.children ?? [])].some(({ namespaceURI, localName }) =>
+        ['urn:xmpp:jingle-message:0 propose', 'urn:xmpp:call-invites:0 invite'].includes(
+            `${namespaceURI} ${localName}`,
+        ),
+    );
 
 /** @param {import('./common.js').Converse} converse */
 export function media({ api, env: { u } }) {
@@ -37,13 +43,21 @@ export function media({ api, env: { u } }) {
         const found = await findLinks(...values);
         for (const link of found.media_urls ?? []) {
             const kind = kindOf(link.url);
-            if (kind) Object.assign(link, { is_image: kind === 'photo', is_audio: kind === 'voice', is_video: kind === 'video' });
+            if (kind)
+                Object.assign(link, {
+                    is_image: kind === 'photo',
+                    is_audio: kind === 'voice',
+                    is_video: kind === 'video',
+                });
         }
         return found;
     };
-    api.listen.on('parseMessage', (/** @type {Element} */ stanza, /** @type {import('./common.js').Message} */ message) => {
-        if (!isCall(stanza) || message.type === 'error') return message;
-        const text = message.sender === 'me' ? texts.call : texts.incomingCall;
-        return { ...message, body: text, message: text };
-    });
+    api.listen.on(
+        'parseMessage',
+        (/** @type {Element} */ stanza, /** @type {import('./common.js').Message} */ message) => {
+            if (!isCall(stanza) || message.type === 'error') return message;
+            const text = message.sender === 'me' ? texts.call : texts.incomingCall;
+            return { ...message, body: text, message: text };
+        },
+    );
 }

@@ -2,7 +2,8 @@
 
 /** @param {import('./common.js').Model} occupant */
 const hasLeft = (occupant) =>
-    occupant.get('presence') !== 'online' && !['member', 'admin', 'owner'].includes(occupant.get('affiliation') ?? '');
+    occupant.get('presence') !== 'online' &&
+    !['member', 'admin', 'owner'].includes(occupant.get('affiliation') ?? '');
 
 /** @param {import('./common.js').Converse} converse */
 export function occupants({ api, exports }) {
@@ -10,14 +11,20 @@ export function occupants({ api, exports }) {
     const announce = room.createInfoMessageFromPresence;
     room.createInfoMessageFromPresence = function (code, presence) {
         if (code !== '303' || presence.is_self) return announce.call(this, code, presence);
-        this.createMessage({ type: 'info', is_ephemeral: true, message: this.getActionInfoMessage(code, presence) });
+        this.createMessage({
+            type: 'info',
+            is_ephemeral: true,
+            message: this.getActionInfoMessage(code, presence),
+        });
     };
     // The member list has no occupant ids, so Converse would add a second entry for a member who comes online.
     const all = exports.MUCOccupants.prototype;
     const find = all.findOccupant;
     all.findOccupant = function (wanted) {
         const [id, jid] = [wanted.occupant_id, wanted.jid?.split('/')[0]];
-        const matches = this.filter((one) => (id && one.get('occupant_id') === id) || (jid && one.get('jid') === jid));
+        const matches = this.filter(
+            (one) => (id && one.get('occupant_id') === id) || (jid && one.get('jid') === jid),
+        );
         return matches.find((one) => !hasLeft(one)) ?? matches[0] ?? find.call(this, wanted);
     };
     // Converse also adds an entry for the author of each old message.

@@ -22,9 +22,14 @@ const DELAY_MS = 1000;
  * @returns {Entry}
  */
 function parseEntry(stanza) {
-    const [entry, message] = [stanza.querySelector('entry'), stanza.querySelector('forwarded > message')];
+    const [entry, message] = [
+        stanza.querySelector('entry'),
+        stanza.querySelector('forwarded > message'),
+    ];
     const isEncrypted = message?.querySelector(':scope > encrypted, :scope > encryption');
-    const text = isCall(message) ? texts.call : message?.querySelector(':scope > body')?.textContent;
+    const text = isCall(message)
+        ? texts.call
+        : message?.querySelector(':scope > body')?.textContent;
     return {
         jid: entry?.getAttribute('jid') ?? '',
         isRoom: message?.getAttribute('type') === 'groupchat',
@@ -79,12 +84,20 @@ class RecentChats {
         /** @type {Entry[]} */
         const entries = [];
         const [before, connection] = [this.entries, api.connection.get()];
-        const handler = connection.addHandler((stanza) => {
-            if (stanza.getAttribute('from') === this.account) entries.push(parseEntry(stanza));
-            return true;
-        }, INBOX, 'message');
+        const handler = connection.addHandler(
+            (stanza) => {
+                if (stanza.getAttribute('from') === this.account) entries.push(parseEntry(stanza));
+                return true;
+            },
+            INBOX,
+            'message',
+        );
         const page = env.stx`<set xmlns="http://jabber.org/protocol/rsm"><max>${CHATS_MAX}</max></set>`;
-        const reply = await request(this.converse, 'get', env.stx`<inbox xmlns="${INBOX}">${page}</inbox>`);
+        const reply = await request(
+            this.converse,
+            'get',
+            env.stx`<inbox xmlns="${INBOX}">${page}</inbox>`,
+        );
         connection.deleteHandler(handler);
         if (!reply) return;
         // The reply may lack a message that arrived meanwhile.
@@ -95,7 +108,10 @@ class RecentChats {
 
     /** @param {Entry} entry */
     publishRead({ jid, id, isRoom }) {
-        return request(this.converse, 'set', this.converse.env.stx`
+        return request(
+            this.converse,
+            'set',
+            this.converse.env.stx`
             <pubsub xmlns="http://jabber.org/protocol/pubsub">
                 <publish node="${DISPLAYED}"><item id="${jid}"><displayed xmlns="${DISPLAYED}">
                     <stanza-id xmlns="urn:xmpp:sid:0" id="${id}" by="${isRoom ? jid : this.account}"/>
@@ -107,7 +123,8 @@ class RecentChats {
                     <field var="pubsub#send_last_published_item"><value>never</value></field>
                     <field var="pubsub#access_model"><value>whitelist</value></field>
                 </x></publish-options>
-            </pubsub>`);
+            </pubsub>`,
+        );
     }
 
     /**
@@ -115,23 +132,35 @@ class RecentChats {
      * @param {import('./common.js').Received} message
      */
     add({ attrs, chatbox, stanza }) {
-        const [jid, text, isRoom] = [chatbox?.get('jid'), attrs.plaintext ?? attrs.body, attrs.type === 'groupchat'];
+        const [jid, text, isRoom] = [
+            chatbox?.get('jid'),
+            attrs.plaintext ?? attrs.body,
+            attrs.type === 'groupchat',
+        ];
         if (!jid || attrs.is_archived || attrs.type === 'headline') return;
-        if (stanza?.querySelector('replace, retract') || (text && attrs.is_delayed)) return this.reload();
+        if (stanza?.querySelector('replace, retract') || (text && attrs.is_delayed))
+            return this.reload();
         if (!text || isRoom !== (chatbox?.get('type') === 'chatroom')) return;
         const ids = [...(stanza?.querySelectorAll('stanza-id') ?? [])];
-        const id = ids.find((one) => one.getAttribute('by') === (isRoom ? jid : this.account))?.getAttribute('id');
+        const id = ids
+            .find((one) => one.getAttribute('by') === (isRoom ? jid : this.account))
+            ?.getAttribute('id');
         const old = this.entries.find((entry) => entry.jid === jid);
         if (id && id === old?.id) return;
         const unread = attrs.sender === 'me' ? 0 : (old?.unread ?? 0) + 1;
-        this.entries = [{ jid, isRoom, text, unread, id }, ...this.entries.filter((entry) => entry !== old)].slice(0, CHATS_MAX);
+        this.entries = [
+            { jid, isRoom, text, unread, id },
+            ...this.entries.filter((entry) => entry !== old),
+        ].slice(0, CHATS_MAX);
         this.update();
     }
 
     /** @param {Entry} entry */
     nameOf({ jid, isRoom }) {
         const { api, state } = this.converse;
-        const known = isRoom ? (state.chatboxes.get(jid) ?? state.bookmarks?.get(jid)) : state.roster?.get(jid);
+        const known = isRoom
+            ? (state.chatboxes.get(jid) ?? state.bookmarks?.get(jid))
+            : state.roster?.get(jid);
         const name = known?.getDisplayName() ?? jid;
         if (name !== jid || isRoom) return name;
         if (!this.names.has(jid) && api.connection.connected()) {
@@ -146,7 +175,10 @@ class RecentChats {
 
     /** Marks the visible chat as read, and renders the list. */
     update() {
-        const { env: { html, render }, state } = this.converse;
+        const {
+            env: { html, render },
+            state,
+        } = this.converse;
         const items = this.entries.map((entry) => {
             const chat = state.chatboxes.get(entry.jid);
             const isOpen = Boolean(chat && !chat.get('hidden') && !chat.get('closed'));
@@ -177,12 +209,20 @@ export function recentChats(converse) {
     onConnected(converse, () => list.reload());
     // Another device may have read some chats meanwhile.
     document.addEventListener('visibilitychange', () => document.hidden || list.reload());
-    listen.on('message', (/** @type {import('./common.js').Received} */ message) => list.add(message));
-    listen.on('sendMessage', (/** @type {{chatbox: import('./common.js').Chat, message: StoredMessage}} */ sent) =>
-        list.add({ chatbox: sent.chatbox, attrs: sent.message.attributes }));
+    listen.on('message', (/** @type {import('./common.js').Received} */ message) =>
+        list.add(message),
+    );
+    listen.on(
+        'sendMessage',
+        (/** @type {{chatbox: import('./common.js').Chat, message: StoredMessage}} */ sent) =>
+            list.add({ chatbox: sent.chatbox, attrs: sent.message.attributes }),
+    );
     listen.on('enteredNewRoom', () => list.reload());
     listen.on('rosterContactsFetched', update);
     listen.on('chatBoxesInitialized', () => {
-        converse.state.chatboxes.on('add remove change:hidden change:closed change:name change:num_unread', update);
+        converse.state.chatboxes.on(
+            'add remove change:hidden change:closed change:name change:num_unread',
+            update,
+        );
     });
 }

@@ -9,7 +9,8 @@ import { onConnected } from './common.js';
  * Whether this is a message that the user wrote or chose, unlike a chat state or a receipt.
  * @param {Element} stanza
  */
-const hasContent = (stanza) => stanza.matches('message') && stanza.querySelector('body, payload, reactions, x[jid]') !== null;
+const hasContent = (stanza) =>
+    stanza.matches('message') && stanza.querySelector('body, payload, reactions, x[jid]') !== null;
 
 /** @param {import('./common.js').Stanza} stanza */
 const elementOf = (stanza) => (stanza instanceof Element ? stanza : stanza.tree());
@@ -19,11 +20,17 @@ const elementOf = (stanza) => (stanza instanceof Element ? stanza : stanza.tree(
  * @param {Converse} converse
  * @param {(unsent: string[]) => string[]} change
  */
-const updateUnsent = ({ session }, change) => session.save({ unsent: change(session.attributes.unsent ?? []) });
+const updateUnsent = ({ session }, change) =>
+    session.save({ unsent: change(session.attributes.unsent ?? []) });
 
 /** @param {Converse} converse */
 function sendUnsent(converse) {
-    const { api, env: { u }, session, state } = converse;
+    const {
+        api,
+        env: { u },
+        session,
+        state,
+    } = converse;
     if (!api.connection.get()?.authenticated) return;
     for (const text of session.attributes.unsent ?? []) {
         const stanza = u.toStanza(text);
@@ -39,24 +46,32 @@ function sendUnsent(converse) {
 
 /** @param {Converse} converse */
 export function resendMessages(converse) {
-    const { api, env: { Strophe, stx, u } } = converse;
+    const {
+        api,
+        env: { Strophe, stx, u },
+    } = converse;
     api.listen.on('beforeTearDown', () => converse.session.set({ smacks_resumed: false }));
 
     /** @type {string[]} */
     let unacknowledged = [];
-    api.listen.on('beforeResourceBinding', () => (unacknowledged = converse.session.attributes.unacked_stanzas ?? []));
+    api.listen.on(
+        'beforeResourceBinding',
+        () => (unacknowledged = converse.session.attributes.unacked_stanzas ?? []),
+    );
     api.listen.on('streamResumptionFailed', () => {
         const messages = unacknowledged.filter((text) => hasContent(u.toStanza(text)));
         updateUnsent(converse, (unsent) => [...messages, ...unsent]);
     });
     onConnected(converse, () => sendUnsent(converse));
-    for (const name of ['enteredNewRoom', 'chatRoomInitialized']) api.listen.on(name, () => sendUnsent(converse));
+    for (const name of ['enteredNewRoom', 'chatRoomInitialized'])
+        api.listen.on(name, () => sendUnsent(converse));
 
     const send = api.send;
     api.send = (stanza) => {
         const element = elementOf(stanza);
         if (!hasContent(element)) return send(element);
-        if (!api.connection.get()?.authenticated) return updateUnsent(converse, (all) => [...all, Strophe.serialize(element)]);
+        if (!api.connection.get()?.authenticated)
+            return updateUnsent(converse, (all) => [...all, Strophe.serialize(element)]);
         send(element);
         // Converse asks only after every fifth stanza, so a message could be sent again days later.
         if (converse.session.get('smacks_enabled')) send(stx`<r xmlns="urn:xmpp:sm:3"/>`);

@@ -10,8 +10,21 @@ const SASL2 = 'urn:xmpp:sasl:2';
 export const FAST = 'urn:xmpp:fast:0';
 const TOKEN_MECHANISM = 'HT-SHA-256-NONE';
 // The first match counts, because browsers also name their ancestors.
-const BROWSERS = { Edge: /Edg/, Opera: /OPR/, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|CriOS/, Safari: /Safari/ };
-const SYSTEMS = { Android: /Android/, iOS: /iPhone|iPad/, Windows: /Windows/, macOS: /Mac/, ChromeOS: /CrOS/, Linux: /Linux/ };
+const BROWSERS = {
+    Edge: /Edg/,
+    Opera: /OPR/,
+    Firefox: /Firefox|FxiOS/,
+    Chrome: /Chrome|CriOS/,
+    Safari: /Safari/,
+};
+const SYSTEMS = {
+    Android: /Android/,
+    iOS: /iPhone|iPad/,
+    Windows: /Windows/,
+    macOS: /Mac/,
+    ChromeOS: /CrOS/,
+    Linux: /Linux/,
+};
 
 /**
  * Names this browser for the list of devices.
@@ -19,7 +32,8 @@ const SYSTEMS = { Android: /Android/, iOS: /iPhone|iPad/, Windows: /Windows/, ma
  */
 function userAgent(stx) {
     /** @param {Record<string, RegExp>} patterns */
-    const nameIn = (patterns) => Object.keys(patterns).find((name) => patterns[name].test(navigator.userAgent));
+    const nameIn = (patterns) =>
+        Object.keys(patterns).find((name) => patterns[name].test(navigator.userAgent));
     const device = [BROWSERS, SYSTEMS].map(nameIn).filter(Boolean).join(', ');
     localStorage.eiderAgent ??= crypto.randomUUID();
     return stx`<user-agent id="${localStorage.eiderAgent}"><software>Web chat</software><device>${device}</device></user-agent>`;
@@ -32,7 +46,13 @@ function userAgent(stx) {
  */
 export async function tokenRequest(stx, { jid, token }, { invalidate }) {
     const utf8 = new TextEncoder();
-    const key = await crypto.subtle.importKey('raw', utf8.encode(token), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
+    const key = await crypto.subtle.importKey(
+        'raw',
+        utf8.encode(token),
+        { name: 'HMAC', hash: 'SHA-256' },
+        false,
+        ['sign'],
+    );
     const proof = new Uint8Array(await crypto.subtle.sign('HMAC', key, utf8.encode('Initiator')));
     const response = btoa(String.fromCharCode(...utf8.encode(jid.split('@')[0]), 0, ...proof));
     return stx`
@@ -48,10 +68,11 @@ export async function tokenRequest(stx, { jid, token }, { invalidate }) {
  * @param {object} element
  * @returns {Promise<Element>}
  */
-export const exchange = (connection, element) => new Promise((resolve) => {
-    connection._addSysHandler(resolve, SASL2);
-    connection.send(element);
-});
+export const exchange = (connection, element) =>
+    new Promise((resolve) => {
+        connection._addSysHandler(resolve, SASL2);
+        connection.send(element);
+    });
 
 /**
  * Logs in with one of Strophe's mechanisms, and asks for a token. Returns `<success/>` or `<failure/>`.
@@ -60,11 +81,14 @@ export const exchange = (connection, element) => new Promise((resolve) => {
  * @param {import('./common.js').Mechanism} mechanism
  */
 export async function passwordLogin(stx, connection, mechanism) {
-    const answer = await exchange(connection, stx`
+    const answer = await exchange(
+        connection,
+        stx`
         <authenticate xmlns="${SASL2}" mechanism="${mechanism.mechname}">
             <initial-response>${btoa(mechanism.clientChallenge(connection))}</initial-response>${userAgent(stx)}
             <request-token xmlns="${FAST}" mechanism="${TOKEN_MECHANISM}"/>
-        </authenticate>`);
+        </authenticate>`,
+    );
     if (answer.localName !== 'challenge') return answer;
     const response = await mechanism.onChallenge(connection, atob(answer.textContent ?? ''));
     return exchange(connection, stx`<response xmlns="${SASL2}">${btoa(response)}</response>`);

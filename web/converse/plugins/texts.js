@@ -11,11 +11,13 @@ const en = {
     mute: 'Mute',
     unmute: 'Unmute',
     report: 'Report and block',
-    reportQuestion: 'Your administrators will see this message and your address. Its sender will be blocked.',
+    reportQuestion:
+        'Your administrators will see this message and your address. Its sender will be blocked.',
     reported: 'The report was sent.',
     reportFailed: 'The report could not be sent.',
     encrypted: 'Encrypted message',
-    unreadable: 'This page cannot read or send end-to-end encrypted messages. Use an app for this chat.',
+    unreadable:
+        'This page cannot read or send end-to-end encrypted messages. Use an app for this chat.',
     loginEnded: 'This device was logged out. Please log in again.',
     welcome: 'Who would you like to talk to?',
     invite: 'Invite someone',
@@ -58,16 +60,20 @@ const LANGUAGES = {
         mute: 'Stummschalten',
         unmute: 'Stummschaltung aufheben',
         report: 'Melden und blockieren',
-        reportQuestion: 'Die Administration sieht diese Nachricht und wer sie meldet. Der Absender wird blockiert.',
+        reportQuestion:
+            'Die Administration sieht diese Nachricht und wer sie meldet. Der Absender wird blockiert.',
         reported: 'Die Meldung wurde gesendet.',
         reportFailed: 'Die Meldung konnte nicht gesendet werden.',
         encrypted: 'Verschlüsselte Nachricht',
-        unreadable: 'Diese Seite kann Ende-zu-Ende-Verschlüsselung weder lesen noch senden. Dieser Chat braucht eine App.',
+        unreadable:
+            'Diese Seite kann Ende-zu-Ende-Verschlüsselung weder lesen noch senden. Dieser Chat braucht eine App.',
         loginEnded: 'Dieses Gerät wurde abgemeldet. Bitte neu anmelden.',
         welcome: 'Einen Chat beginnen',
         invite: 'Jemanden einladen',
-        sendLink: 'Dieser Link gilt für eine Person. Sie erhält ein Konto und erscheint in den Kontakten.',
-        inviteFailed: 'Es wurde kein Link erstellt. Vielleicht ist die Höchstzahl an Einladungen erreicht.',
+        sendLink:
+            'Dieser Link gilt für eine Person. Sie erhält ein Konto und erscheint in den Kontakten.',
+        inviteFailed:
+            'Es wurde kein Link erstellt. Vielleicht ist die Höchstzahl an Einladungen erreicht.',
         copy: 'Link kopieren',
         copied: 'Der Link wurde kopiert.',
         findPerson: 'Person suchen',
@@ -101,16 +107,19 @@ const LANGUAGES = {
         mute: 'Silenciar',
         unmute: 'Dejar de silenciar',
         report: 'Denunciar y bloquear',
-        reportQuestion: 'Tus administradores verán este mensaje y tu dirección. Se bloqueará al remitente.',
+        reportQuestion:
+            'Tus administradores verán este mensaje y tu dirección. Se bloqueará al remitente.',
         reported: 'Se ha enviado la denuncia.',
         reportFailed: 'No se ha podido enviar la denuncia.',
         encrypted: 'Mensaje cifrado',
-        unreadable: 'Esta página no puede leer ni enviar mensajes cifrados de extremo a extremo. Usa una app para este chat.',
+        unreadable:
+            'Esta página no puede leer ni enviar mensajes cifrados de extremo a extremo. Usa una app para este chat.',
         loginEnded: 'Se cerró la sesión en este dispositivo. Vuelve a iniciarla.',
         welcome: '¿Con quién quieres hablar?',
         invite: 'Invitar a alguien',
         sendLink: 'Envía este enlace a una persona. Crea su cuenta y la añade a tus contactos.',
-        inviteFailed: 'No se ha podido crear el enlace. Puede que hayas alcanzado tu límite de invitaciones.',
+        inviteFailed:
+            'No se ha podido crear el enlace. Puede que hayas alcanzado tu límite de invitaciones.',
         copy: 'Copiar el enlace',
         copied: 'Se ha copiado el enlace.',
         findPerson: 'Buscar a alguien',
@@ -144,16 +153,19 @@ const LANGUAGES = {
         mute: 'Mettre en sourdine',
         unmute: 'Réactiver les notifications',
         report: 'Signaler et bloquer',
-        reportQuestion: 'Vos administrateurs verront ce message et votre adresse. Son auteur sera bloqué.',
+        reportQuestion:
+            'Vos administrateurs verront ce message et votre adresse. Son auteur sera bloqué.',
         reported: 'Le signalement a été envoyé.',
         reportFailed: 'Le signalement n’a pas pu être envoyé.',
         encrypted: 'Message chiffré',
-        unreadable: 'Cette page ne peut ni lire ni envoyer de messages chiffrés de bout en bout. Utilisez une application.',
+        unreadable:
+            'Cette page ne peut ni lire ni envoyer de messages chiffrés de bout en bout. Utilisez une application.',
         loginEnded: 'Cet appareil a été déconnecté. Veuillez vous reconnecter.',
         welcome: 'À qui voulez-vous parler ?',
         invite: 'Inviter quelqu’un',
         sendLink: 'Envoyez ce lien à une personne. Il crée son compte et l’ajoute à vos contacts.',
-        inviteFailed: 'Le lien n’a pas pu être créé. Vous avez peut-être atteint votre limite d’invitations.',
+        inviteFailed:
+            'Le lien n’a pas pu être créé. Vous avez peut-être atteint votre limite d’invitations.',
         copy: 'Copier le lien',
         copied: 'Le lien a été copié.',
         findPerson: 'Trouver quelqu’un',
@@ -221,4 +233,5 @@ const LANGUAGES = {
     },
 };
 
-export const texts = navigator.languages.map((tag) => LANGUAGES[tag.split('-')[0]]).find(Boolean) ?? en;
+export const texts =
+    navigator.languages.map((tag) => LANGUAGES[tag.split('-')[0]]).find(Boolean) ?? en;

@@ -16,7 +16,9 @@ export interface Settings {
   jwtSecret: string;
 }
 
-async function result<T>(call: Promise<{ data?: { result: T }; error?: Schemas["Problem"] }>): Promise<T> {
+async function result<T>(
+  call: Promise<{ data?: { result: T }; error?: Schemas["Problem"] }>,
+): Promise<T> {
   const { data, error } = await call;
   if (!data) throw new Error(error?.detail ?? "Eider did not answer");
   return data.result;
@@ -28,7 +30,10 @@ export class Eider {
   private readonly host: string;
 
   constructor(settings: Settings) {
-    this.api = createClient<paths>({ baseUrl: settings.apiUrl, headers: { Authorization: `Bearer ${settings.apiToken}` } });
+    this.api = createClient<paths>({
+      baseUrl: settings.apiUrl,
+      headers: { Authorization: `Bearer ${settings.apiToken}` },
+    });
     this.key = new TextEncoder().encode(settings.jwtSecret);
     this.host = settings.host;
   }
@@ -63,12 +68,23 @@ export class Eider {
   }
 
   /** Creates a private group, and returns its address. Its first message puts it into the members' conversation lists. */
-  async createGroup(user: string, name: string, members: string[], id: string = randomUUID()): Promise<string> {
+  async createGroup(
+    user: string,
+    name: string,
+    members: string[],
+    id: string = randomUUID(),
+  ): Promise<string> {
     const [room, owner] = [`${id}@conference.${this.host}`, this.address(user)];
     const body: Schemas["RoomCreateRequest"] = {
       room,
       owner,
-      fields: Object.entries({ roomname: name, membersonly: "1", publicroom: "0", whois: "anyone", reservednick: "1" }),
+      fields: Object.entries({
+        roomname: name,
+        membersonly: "1",
+        publicroom: "0",
+        whois: "anyone",
+        reservednick: "1",
+      }),
       affiliations: members.map((member) => [this.address(member), "member"]),
       subscribe: true,
     };

@@ -5,14 +5,28 @@ import https from "node:https";
 import { type Duplex, pipeline } from "node:stream";
 
 function open(target: string, request: IncomingMessage): ClientRequest {
-  const headers = { ...request.headers, host: new URL(target).host, "x-forwarded-for": request.socket.remoteAddress };
-  return (target.startsWith("https:") ? https : http).request(target, { method: request.method, path: request.url, headers });
+  const headers = {
+    ...request.headers,
+    host: new URL(target).host,
+    "x-forwarded-for": request.socket.remoteAddress,
+  };
+  return (target.startsWith("https:") ? https : http).request(target, {
+    method: request.method,
+    path: request.url,
+    headers,
+  });
 }
 
-export function forwardRequest(target: string, request: IncomingMessage, response: ServerResponse): void {
+export function forwardRequest(
+  target: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
   const upstream = open(target, request).on("error", () => response.destroy());
   upstream.on("response", (answer) => {
-    pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => upstream.destroy());
+    pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () =>
+      upstream.destroy(),
+    );
   });
   request.pipe(upstream);
 }

@@ -7,7 +7,8 @@ import { Eider, type Settings } from "./eider.ts";
 import { forwardRequest, forwardWebSocket } from "./proxy.ts";
 
 /** Like the ids in your own database, a user id says nothing about its user. */
-const idOf = (login: string): string => createHash("sha256").update(login.toLowerCase()).digest("hex").slice(0, 20);
+const idOf = (login: string): string =>
+  createHash("sha256").update(login.toLowerCase()).digest("hex").slice(0, 20);
 const FRIENDS = ["Anna", "Bert", "Carla"];
 const COLLEAGUES = Array.from({ length: 47 }, (_, index) => `Colleague ${index + 1}`);
 /** The users' names, by id. */
@@ -20,19 +21,27 @@ const FILES = new Map([
 ]);
 
 /** Answers a request of the web app with a status and a JSON value. */
-async function answer(eider: Eider, request: IncomingMessage, { pathname, searchParams }: URL): Promise<[number, unknown]> {
+async function answer(
+  eider: Eider,
+  request: IncomingMessage,
+  { pathname, searchParams }: URL,
+): Promise<[number, unknown]> {
   const route = `${request.method} ${pathname}`;
   if (route === "POST /login") {
     // Anybody can log in as any user. Replace this with your product's own authentication.
     const user = idOf(searchParams.get("user") ?? "");
-    return USERS.has(user) ? [200, { address: eider.address(user), token: await eider.token(user) }] : [403, "Unknown user"];
+    return USERS.has(user)
+      ? [200, { address: eider.address(user), token: await eider.token(user) }]
+      : [403, "Unknown user"];
   }
   const user = await eider.userOf(request.headers.authorization?.replace("Bearer ", "") ?? "");
   if (!user) return [401, "Log in first"];
-  if (route === "GET /names") return [200, [...USERS].map(([id, name]) => [eider.address(id), name])];
+  if (route === "GET /names")
+    return [200, [...USERS].map(([id, name]) => [eider.address(id), name])];
   if (route === "POST /groups") {
     const [name, members] = [searchParams.get("name"), searchParams.getAll("member")];
-    if (!name || !members.every((member) => USERS.has(member))) return [400, "A group needs a name and known members"];
+    if (!name || !members.every((member) => USERS.has(member)))
+      return [400, "A group needs a name and known members"];
     return [200, await eider.createGroup(user, name, members)];
   }
   return [404, "Not found"];

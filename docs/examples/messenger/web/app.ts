@@ -42,14 +42,26 @@ function showError(error: unknown): void {
   byId("error").textContent = error instanceof Error ? error.message : "The connection failed";
 }
 
-const action = (label: string, onclick: () => unknown): HTMLElement => element("button", { onclick }, label);
+const action = (label: string, onclick: () => unknown): HTMLElement =>
+  element("button", { onclick }, label);
 
 function row(address: string): HTMLElement {
-  const { name = names.get(address) ?? address, unread, latest, pinned, muted } = summaryOf(address) ?? {};
-  const isOnline = chat.people.contacts.get().some((contact) => contact.address === address && contact.presence !== "offline");
+  const {
+    name = names.get(address) ?? address,
+    unread,
+    latest,
+    pinned,
+    muted,
+  } = summaryOf(address) ?? {};
+  const isOnline = chat.people.contacts
+    .get()
+    .some((contact) => contact.address === address && contact.presence !== "offline");
   const button = element(
     "button",
-    { ariaCurrent: String(address === open?.conversation.address), onclick: () => openChat(address, name) },
+    {
+      ariaCurrent: String(address === open?.conversation.address),
+      onclick: () => openChat(address, name),
+    },
     element("strong", { className: isOnline ? "online" : "" }, name),
     element("span", { className: "unread" }, unread ? String(unread) : ""),
     element("small", {}, latest?.file ? "Attachment" : (latest?.text ?? "No messages yet")),
@@ -61,9 +73,14 @@ function row(address: string): HTMLElement {
 
 /** Draws the archived conversations, or the others followed by the people who have none. */
 function drawConversations(): void {
-  const listed = chat.conversations.get()?.filter(({ archived }) => archived === showsArchive) ?? [];
-  const others = showsArchive ? [] : [...names.keys()].filter((address) => address !== chat.address && !summaryOf(address));
-  byId("conversations").replaceChildren(...[...listed.map(({ address }) => address), ...others].map(row));
+  const listed =
+    chat.conversations.get()?.filter(({ archived }) => archived === showsArchive) ?? [];
+  const others = showsArchive
+    ? []
+    : [...names.keys()].filter((address) => address !== chat.address && !summaryOf(address));
+  byId("conversations").replaceChildren(
+    ...[...listed.map(({ address }) => address), ...others].map(row),
+  );
   byId("archive").textContent = showsArchive ? "Back to the chats" : "Archived chats";
   drawActions();
 }
@@ -81,7 +98,9 @@ function drawActions(): void {
   byId("actions").replaceChildren(
     action(pinned ? "Unpin" : "Pin", () => conversation.setFlags({ pinned: !pinned })),
     action(muted ? "Unmute" : "Mute", () => conversation.setFlags({ muted: !muted })),
-    action(archived ? "Unarchive" : "Archive", () => conversation.setFlags({ archived: !archived })),
+    action(archived ? "Unarchive" : "Archive", () =>
+      conversation.setFlags({ archived: !archived }),
+    ),
     ...closing,
   );
 }
@@ -110,7 +129,9 @@ function bubble(message: Message): HTMLElement {
   const item = element("li", { className: isOwn ? "own" : "" }, heading);
   const path = backend.filePath(file?.url);
   if (file && path) {
-    const content = /\.(png|jpe?g|gif|webp)$/i.test(file.name) ? element("img", { src: path, alt: file.name }) : file.name;
+    const content = /\.(png|jpe?g|gif|webp)$/i.test(file.name)
+      ? element("img", { src: path, alt: file.name })
+      : file.name;
     item.append(element("a", { href: path, target: "_blank" }, content));
   } else if (file) {
     item.append(file.url ?? element("progress", { value: file.progress }));
@@ -124,7 +145,10 @@ function drawMessages(): void {
   const { messages, hasOlder } = open.timeline.get();
   const shown = messages.filter(({ retracted }) => !retracted);
   byId("messages").replaceChildren(...shown.map(bubble));
-  if (hasOlder) byId("messages").prepend(element("li", {}, action("Show older messages", open.timeline.loadOlder)));
+  if (hasOlder)
+    byId("messages").prepend(
+      element("li", {}, action("Show older messages", open.timeline.loadOlder)),
+    );
   const last = shown.at(-1);
   if (last && !document.hidden) open.conversation.markRead(last);
 }
@@ -152,7 +176,10 @@ function closeChat(): void {
 async function enablePush(): Promise<void> {
   await navigator.serviceWorker.register("/worker.js");
   const { pushManager } = await navigator.serviceWorker.ready;
-  const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: await chat.push.key() });
+  const subscription = await pushManager.subscribe({
+    userVisibleOnly: true,
+    applicationServerKey: await chat.push.key(),
+  });
   await chat.push.enable(subscription.toJSON());
   localStorage.pushUser = user;
   byId("notify").hidden = true;
@@ -193,7 +220,11 @@ onSubmit("login", async (data) => {
   connect(address);
   byId("me").textContent = names.get(address) ?? user;
   for (const [other, name] of names) {
-    const checkbox = element("input", { type: "checkbox", name: "member", value: other.split("@")[0] });
+    const checkbox = element("input", {
+      type: "checkbox",
+      name: "member",
+      value: other.split("@")[0],
+    });
     if (other !== address) byId("members").append(element("label", {}, checkbox, name));
   }
   byId("login").hidden = true;

@@ -2,7 +2,11 @@
 declare const self: ServiceWorkerGlobalScope;
 
 self.addEventListener("push", (event) => {
-  const { title = "Messenger", body, tag } = event.data?.json() as { title?: string; body: string; tag: string };
+  const {
+    title = "Messenger",
+    body,
+    tag,
+  } = event.data?.json() as { title?: string; body: string; tag: string };
   event.waitUntil(self.registration.showNotification(title, { body, tag }));
 });
 

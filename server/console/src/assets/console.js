@@ -24,7 +24,8 @@ let paused = false;
  * @param {string} text
  * @param {string} className
  */
-const element = (name, text = "", className = "") => Object.assign(document.createElement(name), { textContent: text, className });
+const element = (name, text = "", className = "") =>
+  Object.assign(document.createElement(name), { textContent: text, className });
 
 /**
  * Shows a problem below the heading. Screen readers announce it.
@@ -47,10 +48,12 @@ async function refresh() {
     try {
       const fresh = await load(location.href);
       if (fresh.querySelector(".login")) return location.reload();
-      const inUse = getSelection()?.isCollapsed === false || document.querySelector("dialog, details[open]");
+      const inUse =
+        getSelection()?.isCollapsed === false || document.querySelector("dialog, details[open]");
       for (const part of document.querySelectorAll("[data-live]")) {
         const replacement = fresh.getElementById(part.id);
-        if (replacement && !inUse && !part.contains(document.activeElement)) part.replaceChildren(...replacement.childNodes);
+        if (replacement && !inUse && !part.contains(document.activeElement))
+          part.replaceChildren(...replacement.childNodes);
       }
       document.querySelector("#status .warn")?.remove();
     } catch {
@@ -84,7 +87,9 @@ async function openForm(url) {
   if (!page || !form) return location.assign(url);
   document.querySelector("dialog")?.remove();
   const dialog = element("dialog");
-  const title = Object.assign(element("h2", page.querySelector("h1")?.textContent ?? ""), { id: "dialog-title" });
+  const title = Object.assign(element("h2", page.querySelector("h1")?.textContent ?? ""), {
+    id: "dialog-title",
+  });
   const summary = element("p");
   summary.append(...(page.getElementById("summary")?.childNodes ?? []));
   dialog.setAttribute("aria-labelledby", title.id);
@@ -108,10 +113,15 @@ function pointAt(event) {
   const rows = chart?.querySelector("tbody")?.rows;
   if (!plot || !chart || !rows) return;
   const box = plot.getBoundingClientRect();
-  const share = event.type === "pointerout" ? 1 : Math.min(Math.max((event.clientX - box.left) / box.width, 0), 1);
+  const share =
+    event.type === "pointerout"
+      ? 1
+      : Math.min(Math.max((event.clientX - box.left) / box.width, 0), 1);
   const row = rows[Math.round((1 - share) * (rows.length - 1))];
   const [time, ...values] = [...row.cells].map((cell) => cell.textContent);
-  const cursor = plot.querySelector(".cursor") ?? plot.appendChild(document.createElementNS(plot.namespaceURI, "path"));
+  const cursor =
+    plot.querySelector(".cursor") ??
+    plot.appendChild(document.createElementNS(plot.namespaceURI, "path"));
   cursor.setAttribute("class", "cursor");
   cursor.setAttribute("d", share < 1 ? `M${share * 1000} 0V100` : "");
   const headline = chart.querySelector("strong");
@@ -134,7 +144,9 @@ function trace(table) {
     table.dataset.started = "";
     document.querySelector("#status .warn")?.remove();
   });
-  source.addEventListener("error", () => complain("The trace was interrupted. Reload the page if it does not continue."));
+  source.addEventListener("error", () =>
+    complain("The trace was interrupted. Reload the page if it does not continue."),
+  );
   source.addEventListener("failed", (message) => {
     source.close();
     complain(`The trace has stopped: ${JSON.parse(message.data)}.`);
@@ -157,8 +169,13 @@ function trace(table) {
       const cell = row.insertCell();
       cell.dataset.label = labels[at];
       // The same characters as in `Text` in cell.rs.
-      const text = value.replace(/[\u2029-\u202e\u2066-\u2069]/g, (one) => `[U+${one.charCodeAt(0).toString(16).toUpperCase()}]`);
-      cell.appendChild(element("div", "", at >= 3 && at <= 5 ? "cell" : "cell short")).append(element("bdi", text));
+      const text = value.replace(
+        /[\u2029-\u202e\u2066-\u2069]/g,
+        (one) => `[U+${one.charCodeAt(0).toString(16).toUpperCase()}]`,
+      );
+      cell
+        .appendChild(element("div", "", at >= 3 && at <= 5 ? "cell" : "cell short"))
+        .append(element("bdi", text));
     });
     body.rows[TRACE_ROWS]?.remove();
   });
@@ -193,13 +210,21 @@ document.addEventListener("submit", (event) => {
 });
 // An import does what its preview shows, so a changed setting needs a new preview first.
 document.querySelector(".columns")?.addEventListener("change", () => {
-  const notice = element("p", 'To import with the changed settings, choose "Update preview".', "notice warn");
+  const notice = element(
+    "p",
+    'To import with the changed settings, choose "Update preview".',
+    "notice warn",
+  );
   document.querySelector(".confirmations .actions")?.replaceWith(notice);
 });
 addEventListener("pageshow", () => document.querySelector(".operation .busy")?.remove());
 document.addEventListener("click", (event) => {
-  const link = event.target instanceof Element ? event.target.closest("a[href^='/console/run/'], a[href^='/console/do/']") : null;
-  if (!(link instanceof HTMLAnchorElement) || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  const link =
+    event.target instanceof Element
+      ? event.target.closest("a[href^='/console/run/'], a[href^='/console/do/']")
+      : null;
+  if (!(link instanceof HTMLAnchorElement) || event.ctrlKey || event.metaKey || event.shiftKey)
+    return;
   event.preventDefault();
   openForm(link.href);
 });
@@ -212,7 +237,10 @@ if (address.searchParams.has("done")) {
   address.searchParams.delete("done");
   history.replaceState(null, "", address);
 }
-const [traced, login] = [document.getElementById("trace"), document.querySelector("form[data-submit]")];
+const [traced, login] = [
+  document.getElementById("trace"),
+  document.querySelector("form[data-submit]"),
+];
 const deferred = document.querySelector(".deferred");
 if (deferred instanceof HTMLAnchorElement) loadDeferred(deferred);
 if (traced instanceof HTMLTableElement) trace(traced);

@@ -16,13 +16,24 @@ import { rightsIn, rightsOver } from './rights.js';
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Group } from './group.js' */
 
-const PRIVATE_GROUP = { persistentroom: '1', membersonly: '1', publicroom: '0', whois: 'anyone', announcemembers: '1' };
+const PRIVATE_GROUP = {
+    persistentroom: '1',
+    membersonly: '1',
+    publicroom: '0',
+    whois: 'anyone',
+    announcemembers: '1',
+};
 
 /** @param {Record<string, string>} settings */
 function configuration(settings) {
-    const fieldFor = (/** @type {string} */ name) => `${name === 'announcemembers' ? 'x-' : ''}muc#roomconfig_${name}`;
+    const fieldFor = (/** @type {string} */ name) =>
+        `${name === 'announcemembers' ? 'x-' : ''}muc#roomconfig_${name}`;
     const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-    return xml('query', { xmlns: ns.MUC_OWNER }, form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }));
+    return xml(
+        'query',
+        { xmlns: ns.MUC_OWNER },
+        form({ FORM_TYPE: `${ns.MUC}#roomconfig`, ...Object.fromEntries(fields) }),
+    );
 }
 
 /** @param {Connection} connection @param {Group} group */
@@ -39,14 +50,17 @@ async function resign(connection, group) {
     const demotion = adminQuery({ jid: connection.account, affiliation: 'none' });
     try {
         await unregister(connection, group).catch((error) =>
-            error.code === 'not-allowed' ? connection.request('set', demotion, group.address) : Promise.reject(error),
+            error.code === 'not-allowed'
+                ? connection.request('set', demotion, group.address)
+                : Promise.reject(error),
         );
         return true;
     } catch (error) {
         ignoreRefusal(error);
         if (reasonOf(error).code !== 'conflict') return false;
         if (!group.info) await group.describe(connection);
-        if (!group.isPublic) throw new ChatError('last-owner', 'Choose another owner first, or delete the group.');
+        if (!group.isPublic)
+            throw new ChatError('last-owner', 'Choose another owner first, or delete the group.');
         return false;
     }
 }
@@ -81,11 +95,17 @@ export class GroupActions {
 
         const group = this.#groups.get(`${randomId().slice(-12)}@${service}`);
         await group.join(connection);
-        await connection.request('set', configuration({ ...PRIVATE_GROUP, roomname: name }), group.address);
+        await connection.request(
+            'set',
+            configuration({ ...PRIVATE_GROUP, roomname: name }),
+            group.address,
+        );
         await group.describe(connection);
         await this.#bookmark(connection, group, true);
         // The group exists now, even if somebody refuses invitations.
-        await Promise.all(invitees.map((address) => this.invite(group.address, address).catch(ignoreRefusal)));
+        await Promise.all(
+            invitees.map((address) => this.invite(group.address, address).catch(ignoreRefusal)),
+        );
         return group.address;
     }
 
@@ -97,7 +117,9 @@ export class GroupActions {
 
         const group = this.#groups.get(info.address);
         group.info = info;
-        password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
+        password ??= this.#session.storage.invitations
+            .get()
+            .find((invitation) => invitation.group === group.address)?.password;
         await group.join(connection, { nickname, password });
         await this.#bookmark(connection, group, true, password);
         this.#markers.markInvitationRead(group.address);
@@ -106,12 +128,20 @@ export class GroupActions {
     /** @param {string} address */
     async leave(address) {
         const connection = await this.#session.connected();
-        const invitation = this.#session.storage.invitations.get().find(({ group }) => group === address);
+        const invitation = this.#session.storage.invitations
+            .get()
+            .find(({ group }) => group === address);
         await this.#groups.removeInvitation(address);
         const to = normalise(address);
         this.#markers.markInvitationRead(to);
         if (invitation) {
-            connection.send(xml('message', { to }, xml('x', { xmlns: ns.MUC_USER }, xml('decline', { to: invitation.from }))));
+            connection.send(
+                xml(
+                    'message',
+                    { to },
+                    xml('x', { xmlns: ns.MUC_USER }, xml('decline', { to: invitation.from })),
+                ),
+            );
         }
 
         // An invitation can name any address, so it does not prove that this is a group.
@@ -120,13 +150,15 @@ export class GroupActions {
         if (group.isLocal) {
             const hasResigned = await resign(connection, group);
             // The server learns that a member has left when her bookmark stops joining.
-            if (!hasResigned && group.membership === 'occupant' && !group.bookmark) await this.#bookmark(connection, group, true);
+            if (!hasResigned && group.membership === 'occupant' && !group.bookmark)
+                await this.#bookmark(connection, group, true);
         } else if (group.info?.features.includes(ns.MUC)) {
             // A remote server that is down must not keep the user in its group.
             unregister(connection, group).catch(logUnexpected);
         }
         const unsubscribe = xml('unsubscribe', { xmlns: ns.MUCSUB });
-        if (group.isSubscribed) await connection.request('set', unsubscribe, to).catch(ignoreRefusal);
+        if (group.isSubscribed)
+            await connection.request('set', unsubscribe, to).catch(ignoreRefusal);
         await this.#forget(connection, group);
     }
 
@@ -134,12 +166,17 @@ export class GroupActions {
     async invite(address, invitee) {
         const { connection, group } = await this.#enter(address);
         const id = randomId();
-        const invitation = xml('x', { xmlns: ns.MUC_USER }, xml('invite', { to: normalise(invitee) }));
+        const invitation = xml(
+            'x',
+            { xmlns: ns.MUC_USER },
+            xml('invite', { to: normalise(invitee) }),
+        );
         /** @type {ChatError | undefined} */
         let refusal;
         connection.send(xml('message', { to: group.address, id }, invitation));
         const stop = connection.received.on((stanza) => {
-            if (stanza.attrs.id === id && stanza.attrs.type === 'error') refusal = errorOf(stanza.getChild('error'));
+            if (stanza.attrs.id === id && stanza.attrs.type === 'error')
+                refusal = errorOf(stanza.getChild('error'));
         });
         // Success has no answer, but a refusal arrives before the answer to a later request.
         await describe(connection, group.address).finally(stop);
@@ -149,14 +186,19 @@ export class GroupActions {
     /** @param {string} address @param {api.Profile} changes */
     async setProfile(address, { name, picture }) {
         const { connection, group } = await this.#enter(address);
-        if (name !== undefined) await connection.request('set', configuration({ roomname: name }), group.address);
+        if (name !== undefined)
+            await connection.request('set', configuration({ roomname: name }), group.address);
         if (picture) await this.#profiles.change(group.address, { picture });
         await group.describe(connection);
     }
 
     /** @param {string} address @param {boolean} isPublic */
     async setPublic(address, isPublic) {
-        await this.#session.request('set', configuration({ membersonly: isPublic ? '0' : '1' }), normalise(address));
+        await this.#session.request(
+            'set',
+            configuration({ membersonly: isPublic ? '0' : '1' }),
+            normalise(address),
+        );
     }
 
     /** @param {string} address */
@@ -166,7 +208,11 @@ export class GroupActions {
         const rights = rightsIn(group, members, connection.account);
         if (rights.mayModerate && group.isPublic && group.isLocal) {
             const others = await readMutedOthers(connection, group);
-            members.push(...others.filter((other) => !members.some((member) => member.address === other.address)));
+            members.push(
+                ...others.filter(
+                    (other) => !members.some((member) => member.address === other.address),
+                ),
+            );
         }
         await this.#names.load(members.flatMap((member) => member.address ?? []));
         return members.map((member) => ({
@@ -184,12 +230,21 @@ export class GroupActions {
 
     /** @param {string} address @param {string} member @param {api.Role} role */
     async setRole(address, member, role) {
-        await this.#change(address, adminQuery({ jid: normalise(member), affiliation: role === 'banned' ? 'outcast' : role }));
+        await this.#change(
+            address,
+            adminQuery({
+                jid: normalise(member),
+                affiliation: role === 'banned' ? 'outcast' : role,
+            }),
+        );
     }
 
     /** @param {string} address @param {string} nick @param {boolean} hasVoice */
     setVoice(address, nick, hasVoice) {
-        return this.#change(address, adminQuery({ nick, role: hasVoice ? 'participant' : 'visitor' }));
+        return this.#change(
+            address,
+            adminQuery({ nick, role: hasVoice ? 'participant' : 'visitor' }),
+        );
     }
 
     /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
@@ -199,14 +254,22 @@ export class GroupActions {
         const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
         const nick = member.address ? occupant?.[0] : member.nickname;
         const person = nick ? { nick } : { jid: normalise(member.address ?? '') };
-        await connection.request('set', adminQuery({ ...person, role: isMuted ? 'visitor' : 'participant' }), group.address);
+        await connection.request(
+            'set',
+            adminQuery({ ...person, role: isMuted ? 'visitor' : 'participant' }),
+            group.address,
+        );
         group.noteMembers();
     }
 
     /** XEP-0045 §10.9 @param {string} address */
     async delete(address) {
         const { connection, group } = await this.#enter(address);
-        await connection.request('set', xml('query', { xmlns: ns.MUC_OWNER }, xml('destroy')), group.address);
+        await connection.request(
+            'set',
+            xml('query', { xmlns: ns.MUC_OWNER }, xml('destroy')),
+            group.address,
+        );
         await this.#forget(connection, group);
     }
 
@@ -217,7 +280,10 @@ export class GroupActions {
      */
     moderate({ conversation, ids }, reason) {
         const action = [xml('retract', { xmlns: ns.RETRACT }), reason && xml('reason', {}, reason)];
-        return this.#change(conversation, xml('moderate', { xmlns: ns.MODERATE, id: ids.stanza }, action));
+        return this.#change(
+            conversation,
+            xml('moderate', { xmlns: ns.MODERATE, id: ids.stanza }, action),
+        );
     }
 
     /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -252,7 +318,11 @@ export class GroupActions {
             secret && xml('password', {}, secret),
             group.bookmark?.getChild('extensions'),
         );
-        await publishPrivate(connection, ns.BOOKMARKS, xml('item', { id: group.address }, bookmark));
+        await publishPrivate(
+            connection,
+            ns.BOOKMARKS,
+            xml('item', { id: group.address }, bookmark),
+        );
         this.#groups.setBookmark(group.address, bookmark);
     }
 }

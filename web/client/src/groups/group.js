@@ -129,7 +129,8 @@ export class Group {
     rejoin() {
         this.#forgetSession();
         // The list lacks a group without messages. Only a member can join a private one, so trying does no harm.
-        if (this.membership === 'none' && this.isLocal && !this.isPublic) this.learn({ listing: 'member' });
+        if (this.membership === 'none' && this.isLocal && !this.isPublic)
+            this.learn({ listing: 'member' });
         this.update();
     }
 
@@ -137,7 +138,8 @@ export class Group {
     async ready(connection) {
         const needsJoin = this.wantsJoin && this.#joined !== connection;
         if (this.info && !needsJoin) return;
-        if (this.#entering?.connection !== connection) this.#entering = { connection, done: this.#enter(connection) };
+        if (this.#entering?.connection !== connection)
+            this.#entering = { connection, done: this.#enter(connection) };
         const entering = this.#entering;
         await entering.done.finally(() => {
             if (this.#entering === entering) this.#entering = undefined;
@@ -157,7 +159,11 @@ export class Group {
      */
     join(connection, options = {}) {
         return this.#inTurn(async () => {
-            if (this.#joined === connection && (options.nickname || this.nickname) === this.nickname) return;
+            if (
+                this.#joined === connection &&
+                (options.nickname || this.nickname) === this.nickname
+            )
+                return;
             this.#leave();
             await this.#join(connection, options);
         });
@@ -172,24 +178,38 @@ export class Group {
         const chosen = nickname || this.bookmark?.getChildText('nick') || this.nickname;
         const user = userOf(connection.account);
         // Strangers need not learn the user's real name.
-        const wanted = chosen || (this.isLocal && !this.isPublic && (await this.#groups.ownName())) || user;
+        const wanted =
+            chosen || (this.isLocal && !this.isPublic && (await this.#groups.ownName())) || user;
         const secret = password ?? this.bookmark?.getChildText('password');
         this.occupants.clear();
         for (let attempt = 1; ; attempt++) {
             const history = this.hasArchive && xml('history', { maxstanzas: 0 });
-            const request = xml('x', { xmlns: ns.MUC }, history, secret && xml('password', {}, secret));
+            const request = xml(
+                'x',
+                { xmlns: ns.MUC },
+                history,
+                secret && xml('password', {}, secret),
+            );
             // The error for an invalid address does not come from the group.
             const id = randomId();
-            connection.send(xml('presence', { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ''}` }, request));
+            connection.send(
+                xml(
+                    'presence',
+                    { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ''}` },
+                    request,
+                ),
+            );
             const answer = await connection.next(
                 (stanza) =>
                     stanza.is('presence') &&
                     (bare(stanza.attrs.from ?? '') === this.address || stanza.attrs.id === id) &&
-                    (stanza.attrs.type === 'error' || (!stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))),
+                    (stanza.attrs.type === 'error' ||
+                        (!stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))),
             );
             if (!answer.attrs.type) break;
             const error = errorOf(answer.getChild('error'));
-            const isUnusableName = !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
+            const isUnusableName =
+                !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
             if (isUnusableName) return this.#join(connection, { nickname: user, password });
             if (error.code !== 'conflict' || attempt === NICKNAME_ATTEMPTS) throw error;
         }
@@ -206,23 +226,27 @@ export class Group {
         if (!nickname || (type && type !== 'unavailable')) return;
         const codes = statusCodes(presence);
         const isOwn = codes.includes(STATUS.self);
-        const { jid, affiliation, role } = presence.getChild('x', ns.MUC_USER)?.getChild('item')?.attrs ?? {};
+        const { jid, affiliation, role } =
+            presence.getChild('x', ns.MUC_USER)?.getChild('item')?.attrs ?? {};
         const address = isOwn ? this.#session.account : jid && bare(jid);
         const occupantId = this.#occupantId(presence);
         if (occupantId && address) this.#addresses.set(occupantId, address);
 
         const isMuted = role === 'visitor';
         const known = this.occupants.get(nickname);
-        if (type || known?.affiliation !== affiliation || known?.isMuted !== isMuted) this.noteMembers();
+        if (type || known?.affiliation !== affiliation || known?.isMuted !== isMuted)
+            this.noteMembers();
         if (!type) {
             this.occupants.set(nickname, { address, affiliation, isMuted });
             if (isOwn) this.nickname = nickname;
             return;
         }
         this.occupants.delete(nickname);
-        if (!isOwn || codes.includes(STATUS.renamed) || this.#joined !== this.#session.connection) return;
+        if (!isOwn || codes.includes(STATUS.renamed) || this.#joined !== this.#session.connection)
+            return;
         this.#forgetSession();
-        if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical)) return this.#stay.schedule(1000);
+        if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
+            return this.#stay.schedule(1000);
         this.learn({ isRemoved: true });
         this.#groups.outdated.emit(this.address);
     }
@@ -234,11 +258,16 @@ export class Group {
 
         // An occupant could put an address into a live message. The archive appends its own, as Eider does for a subscriber.
         const isTrusted = isArchived || (this.isSubscribed && this.isLocal);
-        const stated = isTrusted ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid : undefined;
+        const stated = isTrusted
+            ? stanza.getChildren('x', ns.MUC_USER).at(-1)?.getChild('item')?.attrs.jid
+            : undefined;
         const occupantId = this.#occupantId(stanza);
-        if (occupantId && stated && !this.#addresses.has(occupantId)) this.#addresses.set(occupantId, bare(stated));
+        if (occupantId && stated && !this.#addresses.has(occupantId))
+            this.#addresses.set(occupantId, bare(stated));
         const isCurrent = !isArchived && !stanza.getChild('delay', ns.DELAY);
-        const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && bare(stated);
+        const byNickname = isCurrent
+            ? this.occupants.get(nickname)?.address
+            : stated && bare(stated);
         const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
 
         // A subscriber does not learn its occupant id, but its nickname is reserved.
@@ -246,14 +275,30 @@ export class Group {
             ? sender === this.#session.account
             : nickname === this.nickname && (this.isSubscribed || !occupantId);
         const identity = occupantId ?? sender;
-        if (isOwn) return { author: OWN, sender: this.#session.account, nickname, isUnverified: !identity };
-        return { author: JSON.stringify(identity ?? [nickname]), sender, nickname, isUnverified: !identity };
+        if (isOwn)
+            return {
+                author: OWN,
+                sender: this.#session.account,
+                nickname,
+                isUnverified: !identity,
+            };
+        return {
+            author: JSON.stringify(identity ?? [nickname]),
+            sender,
+            nickname,
+            isUnverified: !identity,
+        };
     }
 
     /** Whether a record from before the join may be the user's own. @param {import('../messages/record.js').Author} record */
     mayBeOwn({ author, nickname }) {
-        const ownIds = [...this.#addresses].filter(([, address]) => address === this.#session.account);
-        return author !== OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+        const ownIds = [...this.#addresses].filter(
+            ([, address]) => address === this.#session.account,
+        );
+        return (
+            author !== OWN &&
+            (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author))
+        );
     }
 
     /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
@@ -269,7 +314,9 @@ export class Group {
 
     #leave() {
         if (!this.#joined) return;
-        this.#joined.send(xml('presence', { to: `${this.address}/${this.nickname}`, type: 'unavailable' }));
+        this.#joined.send(
+            xml('presence', { to: `${this.address}/${this.nickname}`, type: 'unavailable' }),
+        );
         this.#forgetSession();
     }
 
@@ -296,7 +343,8 @@ export class Group {
                 .request('get', xml('ping', { xmlns: ns.PING }), `${this.address}/${this.nickname}`)
                 .catch((error) => {
                     ignoreRefusal(error);
-                    if (!['service-unavailable', 'feature-not-implemented'].includes(error.code)) this.#forgetSession();
+                    if (!['service-unavailable', 'feature-not-implemented'].includes(error.code))
+                        this.#forgetSession();
                 });
             this.#stay.schedule(SELF_PING_MS);
         }

@@ -40,10 +40,12 @@ export class Groups {
         session.loaders.push((connection) => this.#load(connection));
         session.online.on(() => this.all().forEach((group) => group.update()));
         const naming = new Job(session, (connection) => this.#describeInvitations(connection));
-        for (const on of [session.online.on, session.storage.invitations.subscribe]) on(() => naming.schedule());
+        for (const on of [session.online.on, session.storage.invitations.subscribe])
+            on(() => naming.schedule());
         session.storage.invitations.subscribe(() => this.#applyInvitations());
         session.stanzas.on((stanza) => {
-            if (stanza.is('presence')) this.#groups.get(bare(stanza.attrs.from ?? ''))?.receivePresence(stanza);
+            if (stanza.is('presence'))
+                this.#groups.get(bare(stanza.attrs.from ?? ''))?.receivePresence(stanza);
             if (!stanza.is('message') || stanza.attrs.type === 'error') return;
             if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
             else this.#receiveNotice(stanza);
@@ -69,14 +71,17 @@ export class Groups {
 
     /** The group, if the address is known to be one. @param {string} address */
     find(address) {
-        const isLocal = address === bare(address) && domainOf(address) === this.#session.services?.rooms;
+        const isLocal =
+            address === bare(address) && domainOf(address) === this.#session.services?.rooms;
         return isLocal ? this.get(address) : this.#groups.get(address);
     }
 
     /** @param {string} address */
     async removeInvitation(address) {
         if (!this.#session.storage.invitations.get().some(({ group }) => group === address)) return;
-        await this.#session.storage.invitations.update((invitations) => invitations.filter(({ group }) => group !== address));
+        await this.#session.storage.invitations.update((invitations) =>
+            invitations.filter(({ group }) => group !== address),
+        );
     }
 
     /** @param {string} address @param {Element | undefined} bookmark */
@@ -100,26 +105,41 @@ export class Groups {
         const service = services?.rooms;
         const [bookmarks, subscriptions] = await Promise.all([
             itemsOf(cache.get(connection, pubsub(xml('items', { node: ns.BOOKMARKS })))),
-            service ? cache.get(connection, xml('subscriptions', { xmlns: ns.MUCSUB }), service).catch(ignoreRefusal) : undefined,
+            service
+                ? cache
+                      .get(connection, xml('subscriptions', { xmlns: ns.MUCSUB }), service)
+                      .catch(ignoreRefusal)
+                : undefined,
         ]);
         /** @type {Map<Group, import('./membership.js').Facts>} */
         const facts = new Map();
         for (const item of bookmarks)
-            facts.set(this.get(item.attrs.id ?? ''), { bookmark: item.getChild('conference', ns.BOOKMARKS) });
+            facts.set(this.get(item.attrs.id ?? ''), {
+                bookmark: item.getChild('conference', ns.BOOKMARKS),
+            });
         for (const { attrs } of subscriptions?.getChildren('subscription') ?? []) {
             const group = Object.assign(this.get(attrs.jid ?? ''), { nickname: attrs.nick });
             facts.set(group, { ...facts.get(group), isSubscribed: true });
         }
         for (const group of this.all()) {
-            group.learn({ bookmark: undefined, isSubscribed: false, listing: undefined, ...facts.get(group) });
-            if (group.membership === 'removed' && group.isSubscribed) group.learn({ isRemoved: false });
-            if (group.bookmark && group.wantsJoin) this.removeInvitation(group.address).catch(logUnexpected);
+            group.learn({
+                bookmark: undefined,
+                isSubscribed: false,
+                listing: undefined,
+                ...facts.get(group),
+            });
+            if (group.membership === 'removed' && group.isSubscribed)
+                group.learn({ isRemoved: false });
+            if (group.bookmark && group.wantsJoin)
+                this.removeInvitation(group.address).catch(logUnexpected);
         }
     }
 
     #applyInvitations() {
         const invitations = this.#session.storage.invitations.get();
-        const added = new Set(invitations.filter(({ isMember }) => isMember).map(({ group }) => this.get(group)));
+        const added = new Set(
+            invitations.filter(({ isMember }) => isMember).map(({ group }) => this.get(group)),
+        );
         for (const group of this.all()) group.learn({ isAdded: added.has(group) });
     }
 
@@ -136,17 +156,26 @@ export class Groups {
         if (!group) return;
         if (stanza.getChild('x', ns.MUC_USER)?.getChild('item')) group.noteMembers();
 
-        const change = eventOf(stanza, ns.MUCSUB_SUBSCRIBERS)?.getChild('item')?.getChildElements()[0];
+        const change = eventOf(stanza, ns.MUCSUB_SUBSCRIBERS)
+            ?.getChild('item')
+            ?.getChildElements()[0];
         if (change?.attrs.jid === this.account) {
             group.nickname = change.attrs.nick ?? group.nickname;
-            group.learn({ isSubscribed: change.is('subscribe'), listing: undefined, isRemoved: false });
+            group.learn({
+                isSubscribed: change.is('subscribe'),
+                listing: undefined,
+                isRemoved: false,
+            });
             if (group.isSubscribed) this.entered.emit(group.address);
             this.outdated.emit(group.address);
         }
 
         const { connection } = this.#session;
-        const isReconfigured = stanza.attrs.type === 'groupchat' && stanza.getChild('x', ns.MUC_USER)?.getChild('status');
-        if ((isReconfigured || eventOf(stanza, ns.MUCSUB_CONFIG)) && connection) group.describe(connection).catch(logUnexpected);
+        const isReconfigured =
+            stanza.attrs.type === 'groupchat' &&
+            stanza.getChild('x', ns.MUC_USER)?.getChild('status');
+        if ((isReconfigured || eventOf(stanza, ns.MUCSUB_CONFIG)) && connection)
+            group.describe(connection).catch(logUnexpected);
     }
 
     /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
@@ -154,10 +183,14 @@ export class Groups {
         const { storage, services } = this.#session;
         for (const { group, isMember: known } of storage.invitations.get()) {
             if (known !== undefined || domainOf(group) !== services?.rooms) continue;
-            const { name, features = [] } = (await describe(connection, group).catch(ignoreRefusal)) ?? {};
-            const isMember = features.includes('muc_membersonly') && !features.includes('muc_passwordprotected');
+            const { name, features = [] } =
+                (await describe(connection, group).catch(ignoreRefusal)) ?? {};
+            const isMember =
+                features.includes('muc_membersonly') && !features.includes('muc_passwordprotected');
             if (this.#session.isStopped) return;
-            await storage.invitations.update((all) => all.map((one) => (one.group === group ? { ...one, name, isMember } : one)));
+            await storage.invitations.update((all) =>
+                all.map((one) => (one.group === group ? { ...one, name, isMember } : one)),
+            );
         }
     }
 
@@ -171,7 +204,11 @@ export class Groups {
         if (known?.isSubscribed || (known?.bookmark && known.wantsJoin)) return known.update();
         if (known?.bookmark) this.outdated.emit(known.address);
         this.#session.storage.invitations
-            .update((all) => [...all.filter(({ group }) => group !== invitation.group), invitation].slice(-INVITATIONS_MAX))
+            .update((all) =>
+                [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
+                    -INVITATIONS_MAX,
+                ),
+            )
             .then(() => known?.update(), logUnexpected);
     }
 }
@@ -183,8 +220,14 @@ function readInvitation(stanza) {
     const invite = mediated?.getChild('invite');
     if (invite?.attrs.from) {
         const password = mediated?.getChildText('password') ?? undefined;
-        const from = bare(invite.attrs.from) === sender ? invite.attrs.from : bare(invite.attrs.from);
-        return { group: sender, from, reason: invite.getChildText('reason') || undefined, password };
+        const from =
+            bare(invite.attrs.from) === sender ? invite.attrs.from : bare(invite.attrs.from);
+        return {
+            group: sender,
+            from,
+            reason: invite.getChildText('reason') || undefined,
+            password,
+        };
     }
     const { jid, reason, password } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
     return jid ? { group: bare(jid).toLowerCase(), from: sender, reason, password } : undefined;

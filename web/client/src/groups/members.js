@@ -15,7 +15,11 @@ export const adminQuery = (item) => xml('query', { xmlns: ns.MUC_ADMIN }, xml('i
 /** @param {import('../protocol/connection.js').Connection} connection @param {import('./group.js').Group} group */
 export async function readMembers(connection, group) {
     const lists = await Promise.all(
-        ROLES.map((affiliation) => connection.request('get', adminQuery({ affiliation }), group.address).catch(ignoreRefusal)),
+        ROLES.map((affiliation) =>
+            connection
+                .request('get', adminQuery({ affiliation }), group.address)
+                .catch(ignoreRefusal),
+        ),
     );
 
     /** @type {Map<string, Member>} */
@@ -23,12 +27,24 @@ export async function readMembers(connection, group) {
     for (const [index, role] of ROLES.entries()) {
         for (const { attrs } of lists[index]?.getChildren('item') ?? []) {
             const address = bare(attrs.jid ?? '');
-            members.set(address, { address, nickname: attrs.nick, role, isMuted: attrs.role === 'visitor', isPresent: false });
+            members.set(address, {
+                address,
+                nickname: attrs.nick,
+                role,
+                isMuted: attrs.role === 'visitor',
+                isPresent: false,
+            });
         }
     }
     for (const [nickname, { address, affiliation, isMuted }] of group.occupants) {
         const role = ROLES.find((one) => one === affiliation) ?? 'none';
-        members.set(address ?? `/${nickname}`, { address, nickname, role, isMuted, isPresent: true });
+        members.set(address ?? `/${nickname}`, {
+            address,
+            nickname,
+            role,
+            isMuted,
+            isPresent: true,
+        });
     }
     return [...members.values()];
 }
@@ -40,7 +56,14 @@ export async function readMembers(connection, group) {
  * @returns {Promise<Member[]>}
  */
 export async function readMutedOthers(connection, group) {
-    const list = await connection.request('get', adminQuery({ affiliation: 'none' }), group.address).catch(ignoreRefusal);
+    const list = await connection
+        .request('get', adminQuery({ affiliation: 'none' }), group.address)
+        .catch(ignoreRefusal);
     const muted = list?.getChildren('item').filter(({ attrs }) => attrs.role === 'visitor') ?? [];
-    return muted.map(({ attrs }) => ({ address: attrs.jid, role: 'none', isMuted: true, isPresent: false }));
+    return muted.map(({ attrs }) => ({
+        address: attrs.jid,
+        role: 'none',
+        isMuted: true,
+        isPresent: false,
+    }));
 }

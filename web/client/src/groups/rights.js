@@ -6,7 +6,8 @@
 const isAdmin = (role) => role === 'owner' || role === 'admin';
 
 /** @param {Member[]} members @param {string} account */
-const roleIn = (members, account) => members.find(({ address }) => address === account)?.role ?? 'none';
+const roleIn = (members, account) =>
+    members.find(({ address }) => address === account)?.role ?? 'none';
 
 /** @param {import('./group.js').Group} group @param {Member[]} members @param {string} account @returns {GroupRights} */
 export function rightsIn(group, members, account) {
@@ -28,13 +29,16 @@ export function rightsIn(group, members, account) {
 export function rightsOver({ address, role }, rights, account) {
     /** @type {Role[]} */
     let roles = [];
-    if (address === account) roles = rights.role === 'owner' && !rights.isLastOwner ? ['admin', 'member'] : [];
+    if (address === account)
+        roles = rights.role === 'owner' && !rights.isLastOwner ? ['admin', 'member'] : [];
     else if (rights.role === 'owner') roles = ['owner', 'admin', 'member', 'none', 'banned'];
     else if (rights.role === 'admin' && !isAdmin(role)) roles = ['member', 'none', 'banned'];
     // A domain can be a member too.
     const isAccount = address?.includes('@');
     return {
-        assignableRoles: address ? roles.filter((one) => one !== role && (isAccount || !isAdmin(one))) : [],
+        assignableRoles: address
+            ? roles.filter((one) => one !== role && (isAccount || !isAdmin(one)))
+            : [],
         mayBeMuted: isAdmin(rights.role) && !isAdmin(role) && isAccount !== false,
     };
 }

@@ -14,7 +14,8 @@ export function followChanges(parts) {
     const { session, feed, groups, markers, contacts, profiles, entries } = parts;
     /** An entry that is on its way may lack the change. @param {string} address */
     function refreshListed(address) {
-        if (entries.get(address) || entries.isStale(address) || !entries.isCurrent) entries.refresh(address);
+        if (entries.get(address) || entries.isStale(address) || !entries.isCurrent)
+            entries.refresh(address);
     }
     /** @param {string} address */
     function tellGroup(address) {
@@ -59,7 +60,8 @@ function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isA
     const group = groups.find(address);
     if (group?.wantsJoin && !entries.get(address)?.isGroup) {
         // The first message lists a group, unless it is open and the user is not a member.
-        if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address)) entries.refresh(address);
+        if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
+            entries.refresh(address);
         unlisted.add(record);
     } else if (record.target || (record.kind === 'message' && record.content.sources)) {
         entries.refresh(address);
@@ -72,15 +74,19 @@ function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isA
 /** Nothing announces the end of a mute. @param {Parts} parts */
 function followMutes({ session, entries }) {
     const ends = () =>
-        [...(entries.all ?? [])].flatMap(([address, { mutedUntil }]) => (mutedUntil ? { address, mutedUntil } : []));
+        [...(entries.all ?? [])].flatMap(([address, { mutedUntil }]) =>
+            mutedUntil ? { address, mutedUntil } : [],
+        );
     const job = new Job(session, async () => {
-        for (const { address, mutedUntil } of ends()) if (mutedUntil <= session.clock.now()) entries.refresh(address);
+        for (const { address, mutedUntil } of ends())
+            if (mutedUntil <= session.clock.now()) entries.refresh(address);
         plan();
     });
     function plan() {
         const first = ends().reduce((time, { mutedUntil }) => Math.min(time, mutedUntil), Infinity);
         const { least, most } = MUTE_CHECK_MS;
-        if (first < Infinity) job.schedule(Math.min(Math.max(first - session.clock.now(), least), most));
+        if (first < Infinity)
+            job.schedule(Math.min(Math.max(first - session.clock.now(), least), most));
     }
     entries.settled.on(plan);
 }

@@ -111,11 +111,18 @@ export class Entries {
     /** @param {MessageRecord} record A message that is not a change of another one. @param {boolean} isNewest */
     add(record, isNewest) {
         const address = record.conversation;
-        if (isNewest) this.#arrived.set(address, [...(this.#arrived.get(address) ?? []), record].slice(-UNREAD_MAX));
+        if (isNewest)
+            this.#arrived.set(
+                address,
+                [...(this.#arrived.get(address) ?? []), record].slice(-UNREAD_MAX),
+            );
         // A repeated message must not cancel the request for a newer one.
-        const isRepeated = this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
+        const isRepeated =
+            this.#stale.has(address) && record.ids.stanza === this.get(address)?.latest?.ids.stanza;
         if (!this.isOutdated(address) && !isRepeated) this.#stale.set(address, record.ids.stanza);
-        this.#job.schedule(isNewest && !this.#hasVersions && this.get(address) ? VERIFY_MS : BURST_MS);
+        this.#job.schedule(
+            isNewest && !this.#hasVersions && this.get(address) ? VERIFY_MS : BURST_MS,
+        );
     }
 
     /** For a change that can affect any entry. */
@@ -140,14 +147,18 @@ export class Entries {
 
     /** Nothing, unless the copy can be compared. */
     #versions() {
-        const versions = new Map([...(this.all ?? [])].map(([address, { version = '' }]) => [address, version]));
+        const versions = new Map(
+            [...(this.all ?? [])].map(([address, { version = '' }]) => [address, version]),
+        );
         return versions.size > 0 && [...versions.values()].every(Boolean) ? versions : undefined;
     }
 
     /** @param {Connection} connection */
     async #update(connection) {
-        if (Math.min(this.#compareAt, this.#doubtAt) <= performance.now()) await this.#compare(connection);
-        for (let count = this.#stale.size; count > 0; count -= PAGE_ENTRIES) await this.#readStale(connection);
+        if (Math.min(this.#compareAt, this.#doubtAt) <= performance.now())
+            await this.#compare(connection);
+        for (let count = this.#stale.size; count > 0; count -= PAGE_ENTRIES)
+            await this.#readStale(connection);
 
         const due = Math.min(this.#compareAt, this.#doubtAt);
         if (due < Infinity) this.#job.schedule(Math.max(0, due - performance.now()));
@@ -181,10 +192,17 @@ export class Entries {
     async #readAll(connection, firstPage = this.#firstPage) {
         this.#firstPage = undefined;
         const list = await readInbox(connection, this.#groups, firstPage).catch(ignoreRefusal);
-        const { entries = new Map(), isComplete = true, hasVersions = false, pages = 1 } = list ?? {};
+        const {
+            entries = new Map(),
+            isComplete = true,
+            hasVersions = false,
+            pages = 1,
+        } = list ?? {};
         this.#hasVersions = hasVersions;
         // A conversation that gets a message moves to the first page, and is missing from the later ones.
-        const missing = [...(this.all?.keys() ?? [])].filter((address) => !entries.has(address) && !this.#stale.has(address));
+        const missing = [...(this.all?.keys() ?? [])].filter(
+            (address) => !entries.has(address) && !this.#stale.has(address),
+        );
         this.#apply(entries, missing, isComplete);
         if (pages > 1 && hasVersions) this.refreshAll();
     }
@@ -193,7 +211,9 @@ export class Entries {
     async #readStale(connection) {
         const causes = [...this.#stale].slice(0, this.#hasVersions ? PAGE_ENTRIES : undefined);
         const covered = new Set(causes.flatMap(([address]) => this.#arrived.get(address) ?? []));
-        const addresses = causes.flatMap(([address, id]) => (id && id === this.get(address)?.latest?.ids.stanza ? [] : address));
+        const addresses = causes.flatMap(([address, id]) =>
+            id && id === this.get(address)?.latest?.ids.stanza ? [] : address,
+        );
         for (const [address] of causes) this.#stale.delete(address);
         this.#reading = new Set(addresses);
         try {
@@ -220,10 +240,17 @@ export class Entries {
         const entries = await readEntries(page.results, this.#groups);
         const missing = addresses.filter((address) => !entries.has(address));
         // A page ends early if its messages are large.
-        const isCut = entries.size > 0 && (entries.size < page.count || addresses.length > PAGE_ENTRIES);
+        const isCut =
+            entries.size > 0 && (entries.size < page.count || addresses.length > PAGE_ENTRIES);
         if (isCut) for (const address of missing) this.#stale.set(address, undefined);
         this.#hasVersions = true;
-        this.#forgetArrived(new Set([...covered].filter(({ conversation }) => !isCut || !missing.includes(conversation))));
+        this.#forgetArrived(
+            new Set(
+                [...covered].filter(
+                    ({ conversation }) => !isCut || !missing.includes(conversation),
+                ),
+            ),
+        );
         this.#apply(entries, isCut ? [] : missing, page.isComplete);
         if (page.isComplete) this.#checkTotals(page);
     }
@@ -256,7 +283,8 @@ export class Entries {
     #apply(entries, missing, isComplete) {
         this.all ??= new Map();
         const removed = isComplete ? missing : [];
-        for (const [address, entry] of entries) this.#set(address, { profileName: this.get(address)?.profileName, ...entry });
+        for (const [address, entry] of entries)
+            this.#set(address, { profileName: this.get(address)?.profileName, ...entry });
         for (const address of removed) this.#set(address, undefined);
         if (!isComplete) this.refreshAll(VERIFY_MS);
         this.changed.emit([...entries.keys(), ...removed]);

@@ -22,11 +22,13 @@ export async function changeFlags(parts, address, change) {
     try {
         await connection.request('set', changeRequest(address, change));
     } catch (error) {
-        if (!group?.bookmark || !(error instanceof ChatError) || error.code !== 'item-not-found') throw error;
+        if (!group?.bookmark || !(error instanceof ChatError) || error.code !== 'item-not-found')
+            throw error;
         isListed = false;
         const pinned = change.deleted ? false : change.pinned;
         const { muted } = change;
-        if ((pinned ?? muted) !== undefined) await connection.request('set', changeRequest(address, { pinned, muted }));
+        if ((pinned ?? muted) !== undefined)
+            await connection.request('set', changeRequest(address, { pinned, muted }));
     }
 
     const changesMarks = (change.archived ?? change.markedUnread ?? change.deleted) !== undefined;
@@ -44,13 +46,22 @@ export async function changeFlags(parts, address, change) {
  * @param {Change} change
  * @returns {Promise<Record<string, string | undefined>>}
  */
-async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
+async function marksFor(
+    { groups, unlisted },
+    connection,
+    group,
+    { archived, markedUnread, deleted },
+) {
     const last = unlisted.lastId(group.address);
     if (deleted) {
-        const page = await new Archive(connection, groups, group.address).page({ before: '', max: 1 }).catch(ignoreRefusal);
+        const page = await new Archive(connection, groups, group.address)
+            .page({ before: '', max: 1 })
+            .catch(ignoreRefusal);
         const row = page?.rows[0];
         const unarchived = group.hasArchive ? {} : { deleted: last };
-        const end = row ? { 'deleted': row.id, 'deleted-at': String(row.record?.time ?? 0) } : unarchived;
+        const end = row
+            ? { deleted: row.id, 'deleted-at': String(row.record?.time ?? 0) }
+            : unarchived;
         return { archived: undefined, unread: undefined, ...end };
     }
     return {
@@ -67,7 +78,10 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
  */
 async function storeMarks({ groups }, connection, { address }, changed) {
     // The server may just have put a pin into the bookmark.
-    const stored = (await readPrivate(connection, ns.BOOKMARKS, address))?.getChild('conference', ns.BOOKMARKS);
+    const stored = (await readPrivate(connection, ns.BOOKMARKS, address))?.getChild(
+        'conference',
+        ns.BOOKMARKS,
+    );
     if (!stored) return;
 
     const extensions = stored.getChild('extensions');
@@ -75,7 +89,12 @@ async function storeMarks({ groups }, connection, { address }, changed) {
     const marks = xml('marks', { ...old?.attrs, ...changed, xmlns: ns.EIDER_CLIENT });
     const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
     const settings = stored.getChildElements().filter((child) => child !== extensions);
-    const bookmark = xml('conference', stored.attrs, settings, xml('extensions', {}, otherExtensions, marks));
+    const bookmark = xml(
+        'conference',
+        stored.attrs,
+        settings,
+        xml('extensions', {}, otherExtensions, marks),
+    );
     await publishPrivate(connection, ns.BOOKMARKS, xml('item', { id: address }, bookmark));
     groups.setBookmark(address, bookmark);
 }

@@ -43,7 +43,15 @@ export function readFlags(state) {
 /** @param {string} jid @param {Partial<Flags> & {deleted?: true}} flags */
 export function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) {
     const read = markedUnread === undefined ? undefined : !markedUnread;
-    return xml('conversation', { xmlns: ns.CONVERSATIONS, jid, pinned, muted, archived, read, deleted });
+    return xml('conversation', {
+        xmlns: ns.CONVERSATIONS,
+        jid,
+        pinned,
+        muted,
+        archived,
+        read,
+        deleted,
+    });
 }
 
 /**
@@ -52,15 +60,27 @@ export function changeRequest(jid, { pinned, muted, archived, markedUnread, dele
  * @param {Connection} connection
  */
 export async function readMuted(session, connection) {
-    const list = await session.cache.get(connection, xml('mute', { xmlns: ns.EIDER_PUSH })).catch(ignoreRefusal);
+    const list = await session.cache
+        .get(connection, xml('mute', { xmlns: ns.EIDER_PUSH }))
+        .catch(ignoreRefusal);
     return list?.getChildren('chat').map(({ attrs }) => attrs.jid ?? '') ?? [];
 }
 
 /** @param {Connection} connection @param {{after?: string, addresses?: string[]}} selection */
 export async function inboxPage(connection, { after, addresses = [] } = {}) {
-    const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, `${PAGE_ENTRIES}`), after && xml('after', {}, after));
+    const paging = xml(
+        'set',
+        { xmlns: ns.RSM },
+        xml('max', {}, `${PAGE_ENTRIES}`),
+        after && xml('after', {}, after),
+    );
     const items = addresses.map((jid) => xml('item', { jid }));
-    const request = xml('inbox', { xmlns: ns.INBOX }, xml('select', { xmlns: ns.CONVERSATIONS }, items), paging);
+    const request = xml(
+        'inbox',
+        { xmlns: ns.INBOX },
+        xml('select', { xmlns: ns.CONVERSATIONS }, items),
+        paging,
+    );
     const { results, fin } = await collect(connection, 'get', connection.account, () => request);
     return {
         results,
@@ -85,14 +105,20 @@ export async function readEntries(results, groups) {
         const isGroup = message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
-        const [{ record: latest }] = await decryptRows(groups.cipher, [readRow(result, groups)], 'list');
+        const [{ record: latest }] = await decryptRows(
+            groups.cipher,
+            [readRow(result, groups)],
+            'list',
+        );
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),
             version: entry?.getChild('version', ns.CONVERSATIONS)?.text(),
             name: state?.attrs.name,
             isGroup,
-            isInvitation: message?.attrs.from === address && Boolean(message.getChild('x', ns.MUC_USER)?.getChild('invite')),
+            isInvitation:
+                message?.attrs.from === address &&
+                Boolean(message.getChild('x', ns.MUC_USER)?.getChild('invite')),
             left: isTrue(state?.attrs.left),
             mutedUntil: Date.parse(state?.attrs['muted-until'] ?? '') || undefined,
             unread: Number(entry?.attrs.unread) || 0,

@@ -39,11 +39,14 @@ export class List {
         this.#parts = parts;
         followChanges(parts);
         session.loaders.push(async (connection) => {
-            this.#flags = new Map((await readMuted(session, connection)).map((address) => [address, { muted: true }]));
+            this.#flags = new Map(
+                (await readMuted(session, connection)).map((address) => [address, { muted: true }]),
+            );
         });
         session.stanzas.on((stanza) => {
             const change = stanza.getChild('conversation', ns.CONVERSATIONS);
-            if (change && session.isFromAccount(stanza) && stanza.attrs.type === 'headline') this.#receiveChange(change);
+            if (change && session.isFromAccount(stanza) && stanza.attrs.type === 'headline')
+                this.#receiveChange(change);
         });
         feed.arrived.on(({ record }) => {
             if (record.kind !== 'message' || record.target) return;
@@ -68,22 +71,27 @@ export class List {
         });
         session.status.subscribe(({ state }) => state === 'online' || this.isCurrent.set(false));
         groups.changed.on(() => entries.isCurrent && loading.schedule());
-        for (const { on } of [markers.moved, markers.marked, groups.changed]) on((address) => this.#publish([address]));
-        for (const on of [unlisted.changed.on, outbox.entries.subscribe]) on(() => this.#publish([]));
+        for (const { on } of [markers.moved, markers.marked, groups.changed])
+            on((address) => this.#publish([address]));
+        for (const on of [unlisted.changed.on, outbox.entries.subscribe])
+            on(() => this.#publish([]));
         contacts.renamed.on((addresses) => this.#publish(addresses));
     }
 
     #loadGroups() {
         const { groups, entries, unlisted } = this.#parts;
         for (const group of groups.all()) {
-            if (!entries.get(group.address)?.isGroup && group.wantsJoin) unlisted.load(group.address);
+            if (!entries.get(group.address)?.isGroup && group.wantsJoin)
+                unlisted.load(group.address);
             else if (group.hasArchive) unlisted.forget(group.address);
         }
         this.#publish([]);
     }
 
     #selectNames() {
-        const chats = [...(this.#parts.entries.all ?? [])].filter(([, { name, isGroup }]) => !name && !isGroup);
+        const chats = [...(this.#parts.entries.all ?? [])].filter(
+            ([, { name, isGroup }]) => !name && !isGroup,
+        );
         chats.sort(([, one], [, other]) => timeOf(other) - timeOf(one));
         for (const [rank, [address, { profileName }]] of chats.entries()) {
             if (rank < RECENT_NAMES || profileName === undefined) this.#unnamed.add(address);
@@ -92,14 +100,17 @@ export class List {
 
     async #loadNames() {
         const { entries, groups, names } = this.#parts;
-        const addresses = [...this.#unnamed].filter((one) => entries.get(one) && !entries.get(one)?.name && !groups.find(one));
+        const addresses = [...this.#unnamed].filter(
+            (one) => entries.get(one) && !entries.get(one)?.name && !groups.find(one),
+        );
         this.#unnamed = new Set(addresses);
         if (addresses.length === 0) return;
         await names.load(addresses);
         for (const address of addresses) {
             this.#unnamed.delete(address);
             const profileName = names.of(address) ?? '';
-            if (profileName !== entries.get(address)?.profileName) entries.annotate(address, { profileName });
+            if (profileName !== entries.get(address)?.profileName)
+                entries.annotate(address, { profileName });
         }
         this.#publish(addresses);
     }
@@ -124,7 +135,9 @@ export class List {
         if (!entries.all) return;
         const unsent = new Set(outbox.entries.get().map((entry) => entry.to));
         const recent = new Set(unlisted.addresses());
-        const saved = this.#hasSettled ? [] : entries.saved.others.filter(({ address }) => !entries.get(address)?.isGroup);
+        const saved = this.#hasSettled
+            ? []
+            : entries.saved.others.filter(({ address }) => !entries.get(address)?.isGroup);
         const affected = changed ?? [
             ...this.#shown.keys(),
             ...entries.addresses(),
@@ -134,8 +147,10 @@ export class List {
         let isChanged = !this.summaries.get();
         for (const address of new Set([...affected, ...this.#provisional, ...unsent, ...recent])) {
             const group = groups.find(address);
-            const isProvisional = unsent.has(address) || recent.has(address) || entries.arrived(address).length > 0;
-            const isListed = isProvisional || this.#entry(address) || (group?.bookmark && group.wantsJoin);
+            const isProvisional =
+                unsent.has(address) || recent.has(address) || entries.arrived(address).length > 0;
+            const isListed =
+                isProvisional || this.#entry(address) || (group?.bookmark && group.wantsJoin);
             const summary =
                 saved.find((one) => one.address === address) ??
                 (isListed ? this.#summarise(address, unsent.has(address)) : undefined);
@@ -150,14 +165,19 @@ export class List {
         if (isChanged) this.summaries.set([...this.#shown.values()].sort(byRank));
 
         const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
-        if (this.#hasSettled) entries.saved.setOthers(others.filter((one) => one.isGroup && !this.#entry(one.address)));
+        if (this.#hasSettled)
+            entries.saved.setOthers(
+                others.filter((one) => one.isGroup && !this.#entry(one.address)),
+            );
     }
 
     /** @param {string} address */
     #entry(address) {
         const entry = this.#parts.entries.get(address);
         // An invitation or a private message makes a remote group look like a chat.
-        return entry && (entry.isGroup || !(entry.isInvitation || this.#parts.groups.find(address))) ? entry : undefined;
+        return entry && (entry.isGroup || !(entry.isInvitation || this.#parts.groups.find(address)))
+            ? entry
+            : undefined;
     }
 
     /** @param {MessageRecord | undefined} record */
@@ -175,7 +195,11 @@ export class List {
         const arrived = entries.arrived(address);
         if (!entry && arrived.length === 0) return undefined;
 
-        const { pinned = false, muted = false, left = false } = entry ?? { ...this.#flags.get(address), left: false };
+        const {
+            pinned = false,
+            muted = false,
+            left = false,
+        } = entry ?? { ...this.#flags.get(address), left: false };
         const isUnchanged = arrived.length === 0;
         const markedUnread = isUnchanged && markers.isMarkedUnread(address);
         let unread = entry?.markedUnread && !markedUnread ? 0 : (entry?.unread ?? 0);
@@ -185,7 +209,15 @@ export class List {
         }
         const latest = this.#preview(arrived.at(-1) ?? entry?.latest);
         if (latest && !markedUnread && markers.isAt(latest)) unread = 0;
-        return { pinned, muted, left, archived: isUnchanged && Boolean(entry?.archived), markedUnread, unread, latest };
+        return {
+            pinned,
+            muted,
+            left,
+            archived: isUnchanged && Boolean(entry?.archived),
+            markedUnread,
+            unread,
+            latest,
+        };
     }
 
     /** @param {string} address */
@@ -218,8 +250,12 @@ export class List {
                   .filter((one) => !one.retracted)
                   .at(-1)
             : undefined;
-        const hasLeft = Boolean(entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed));
-        const ownName = group ? group.info?.name || group.bookmark?.attrs.name : names.of(address) || entry?.profileName;
+        const hasLeft = Boolean(
+            entry?.left || (group?.bookmark && !group.wantsJoin && !group.isSubscribed),
+        );
+        const ownName = group
+            ? group.info?.name || group.bookmark?.attrs.name
+            : names.of(address) || entry?.profileName;
         return {
             ...flags,
             address,
@@ -229,7 +265,10 @@ export class List {
             left: flags.left || hasLeft || group?.membership === 'removed',
             mayRejoin: Boolean(entry && hasLeft),
             unread: flags.markedUnread ? unread || 1 : unread,
-            latest: unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest })) ? unsent : preview,
+            latest:
+                unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest }))
+                    ? unsent
+                    : preview,
         };
     }
 }
@@ -239,11 +278,15 @@ const timeOf = ({ latest }) => latest?.time ?? 0;
 
 /** @param {ConversationSummary} one @param {ConversationSummary} other */
 const byRank = (one, other) =>
-    Number(other.pinned) - Number(one.pinned) || timeOf(other) - timeOf(one) || (one.address < other.address ? -1 : 1);
+    Number(other.pinned) - Number(one.pinned) ||
+    timeOf(other) - timeOf(one) ||
+    (one.address < other.address ? -1 : 1);
 
 /**
  * The server's list lacks the addresses behind nicknames. They are left out, so that all devices show the same.
  * @param {Message} message
  */
 const withoutAddress = (message) =>
-    message.nickname && message.sender && !message.isOwn ? { ...message, sender: undefined } : message;
+    message.nickname && message.sender && !message.isOwn
+        ? { ...message, sender: undefined }
+        : message;

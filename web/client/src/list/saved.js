@@ -11,7 +11,8 @@ import { LIST_PARTS } from '../storage.js';
 const SAVE_MS = 3000;
 
 /** A change rewrites only its part. @param {string} address */
-const partOf = (address) => [...address].reduce((sum, character) => sum + character.charCodeAt(0), 0) % LIST_PARTS;
+const partOf = (address) =>
+    [...address].reduce((sum, character) => sum + character.charCodeAt(0), 0) % LIST_PARTS;
 
 export class SavedList {
     /** The groups that the server's list lacks, as they were last shown. @type {ConversationSummary[]} */
@@ -33,7 +34,9 @@ export class SavedList {
     /** A list that cannot be read counts as empty, because the server has it too. */
     async load() {
         const { opened, storage } = this.#session;
-        const parts = await opened.then(() => Promise.all(storage.list.map((part) => part.load()))).catch(() => []);
+        const parts = await opened
+            .then(() => Promise.all(storage.list.map((part) => part.load())))
+            .catch(() => []);
         for (const [number, part] of parts.entries()) this.#parts[number] = new Map(part?.entries);
         this.others = parts[0]?.others ?? [];
         return new Map(this.#parts.flatMap((part) => [...part]));
@@ -49,7 +52,11 @@ export class SavedList {
 
     /** @param {ConversationSummary[]} others */
     setOthers(others) {
-        if (others.length === this.others.length && others.every((summary, index) => summary === this.others[index])) return;
+        if (
+            others.length === this.others.length &&
+            others.every((summary, index) => summary === this.others[index])
+        )
+            return;
         this.others = others;
         this.#note(0);
     }
@@ -70,7 +77,10 @@ export class SavedList {
         if (isLoggingOut || !storage.device.get()) return;
 
         const writes = numbers.map((number) => {
-            const part = { entries: [...this.#parts[number]], others: number === 0 ? this.others : undefined };
+            const part = {
+                entries: [...this.#parts[number]],
+                others: number === 0 ? this.others : undefined,
+            };
             return storage.list[number].replace(part);
         });
         await Promise.all(writes).catch(logUnexpected);

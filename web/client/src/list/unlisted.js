@@ -31,7 +31,10 @@ export class Unlisted {
     addresses() {
         return [...this.#recent].flatMap(([address, { messages }]) => {
             const group = this.#parts.groups.find(address);
-            return messages.length && (!group || group.takesPart || (group.bookmark && group.wantsJoin)) ? address : [];
+            return messages.length &&
+                (!group || group.takesPart || (group.bookmark && group.wantsJoin))
+                ? address
+                : [];
         });
     }
 
@@ -55,8 +58,14 @@ export class Unlisted {
             await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
             if (!group.hasArchive) return;
             const covered = new Set(this.#records(address));
-            const { rows } = await new Archive(connection, groups, address).page({ before: '', max: UNREAD_MAX });
-            this.#set(address, [...recordsOf(rows), ...this.#records(address).filter((record) => !covered.has(record))]);
+            const { rows } = await new Archive(connection, groups, address).page({
+                before: '',
+                max: UNREAD_MAX,
+            });
+            this.#set(address, [
+                ...recordsOf(rows),
+                ...this.#records(address).filter((record) => !covered.has(record)),
+            ]);
         }).schedule();
     }
 
@@ -76,10 +85,15 @@ export class Unlisted {
     /** @param {string} address */
     summary(address) {
         const messages = this.#recent.get(address)?.messages ?? [];
-        const lastRead = messages.map((message) => message.isOwn || this.#parts.markers.isAt(message)).lastIndexOf(true);
+        const lastRead = messages
+            .map((message) => message.isOwn || this.#parts.markers.isAt(message))
+            .lastIndexOf(true);
         /** @param {Message} message */
         const isVisible = (message) => !message.retracted;
-        return { latest: messages.filter(isVisible).at(-1), unread: messages.slice(lastRead + 1).filter(isVisible).length };
+        return {
+            latest: messages.filter(isVisible).at(-1),
+            unread: messages.slice(lastRead + 1).filter(isVisible).length,
+        };
     }
 
     /** @param {string} address */

@@ -12,7 +12,10 @@ function sumsOf(versions) {
     /** @type {Map<string, number>} */
     const sums = new Map();
     for (const version of versions) {
-        sums.set(bucketOf(version), ((sums.get(bucketOf(version)) ?? 0) + parseInt(version.slice(2), 16)) % 2 ** 48);
+        sums.set(
+            bucketOf(version),
+            ((sums.get(bucketOf(version)) ?? 0) + parseInt(version.slice(2), 16)) % 2 ** 48,
+        );
     }
     return [...sums].map(([bucket, sum]) => bucket + sum.toString(16).padStart(12, '0')).join(' ');
 }
@@ -30,17 +33,23 @@ export async function compare(connection, known) {
     /** @type {string | undefined} */
     let start;
     do {
-        const result = await connection.request('get', xml('compare', { xmlns: ns.CONVERSATIONS, start }, sums));
+        const result = await connection.request(
+            'get',
+            xml('compare', { xmlns: ns.CONVERSATIONS, start }, sums),
+        );
         for (const bucket of result?.getChildren('bucket') ?? []) {
             buckets.add(bucket.attrs.id);
-            for (const { attrs } of bucket.getChildren('item')) current.set(attrs.jid ?? '', attrs.version);
+            for (const { attrs } of bucket.getChildren('item'))
+                current.set(attrs.jid ?? '', attrs.version);
         }
         isComplete &&= result?.attrs.complete !== 'false';
         start = result?.attrs.next;
     } while (start);
 
     return {
-        changed: [...current.keys()].filter((address) => current.get(address) !== known.get(address)),
+        changed: [...current.keys()].filter(
+            (address) => current.get(address) !== known.get(address),
+        ),
         removed: [...known].flatMap(([address, version]) =>
             buckets.has(bucketOf(version)) && !current.has(address) ? address : [],
         ),

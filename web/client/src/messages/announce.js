@@ -28,7 +28,9 @@ export function announceMessages(feed) {
 
         // The edit that completes a streamed answer asks for a notification.
         if (!sources && !stanza?.getChild('alert', ns.EIDER_NOTIFY)) return;
-        const versions = originals.filter(({ conversation }) => conversation === record.conversation);
+        const versions = originals.filter(
+            ({ conversation }) => conversation === record.conversation,
+        );
         const before = fold(versions);
         const messages = fold([...versions, record]);
         const changed = messages.find((message, position) => !isEqual(message, before[position]));

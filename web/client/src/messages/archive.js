@@ -35,7 +35,8 @@ export async function collect(connection, type, to, payload) {
     const results = [];
     const stop = connection.received.on((stanza) => {
         const { from = connection.account } = stanza.attrs;
-        if (from === to && stanza.getChild('result', ns.MAM)?.attrs.queryid === id) results.push(stanza);
+        if (from === to && stanza.getChild('result', ns.MAM)?.attrs.queryid === id)
+            results.push(stanza);
     });
     const fin = await connection.request(type, payload(id), to, id).finally(stop);
     return { results, fin };
@@ -47,11 +48,16 @@ export function readRow(stanza, reader) {
     const forwarded = result?.getChild('forwarded');
     const message = forwarded?.getChild('message');
     const id = result?.attrs.id ?? '';
-    return { id, stanza: message, record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }) };
+    return {
+        id,
+        stanza: message,
+        record: message && readRecord(message, reader, { id, delay: forwarded?.getChild('delay') }),
+    };
 }
 
 /** The time is for a search, whose results lack the marked row. @param {Row} row @param {Element['attrs']} [marks] */
-const isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.['deleted-at']);
+const isDeleted = ({ id, record }, marks) =>
+    id === marks?.deleted || Number(record?.time) < Number(marks?.['deleted-at']);
 
 export class Archive {
     #connection;
@@ -82,9 +88,9 @@ export class Archive {
         const group = this.#group;
         if (before === undefined) after ??= group?.marks?.deleted;
         const filter = form({
-            'FORM_TYPE': ns.MAM,
-            'with': group ? undefined : this.#address,
-            'start': since === undefined ? undefined : new Date(since).toISOString(),
+            FORM_TYPE: ns.MAM,
+            with: group ? undefined : this.#address,
+            start: since === undefined ? undefined : new Date(since).toISOString(),
             '{urn:xmpp:fulltext:0}fulltext': words,
             '{urn:eider:mam:0}changes-of': changesOf,
         });
@@ -95,8 +101,11 @@ export class Archive {
             before !== undefined && xml('before', {}, before),
             after && xml('after', {}, after),
         );
-        const { results, fin } = await collect(this.#connection, 'set', group?.address ?? this.#connection.account, (queryid) =>
-            xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
+        const { results, fin } = await collect(
+            this.#connection,
+            'set',
+            group?.address ?? this.#connection.account,
+            (queryid) => xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
         ).catch(expectReturn);
 
         // Reading a row teaches its group who is behind an occupant id, so a group's archive must not reach other groups.
@@ -109,12 +118,20 @@ export class Archive {
             .map((result) => readRow(result, reader))
             .map(({ id, record, stanza }) => {
                 // A remote group must not put messages into other conversations.
-                const belongs = record?.isGroup === Boolean(group) && (!this.#address || record.conversation === this.#address);
+                const belongs =
+                    record?.isGroup === Boolean(group) &&
+                    (!this.#address || record.conversation === this.#address);
                 return { id, stanza, record: belongs ? record : undefined };
             });
 
-        const deleted = before === undefined ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
-        return { rows: rows.slice(deleted), isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 || deleted > 0 };
+        const deleted =
+            before === undefined
+                ? 0
+                : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
+        return {
+            rows: rows.slice(deleted),
+            isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 || deleted > 0,
+        };
     }
 
     /**
@@ -134,14 +151,17 @@ export class Archive {
             if (position >= 0 || page.isComplete || rows.length >= rowsMax) {
                 return { rows, isFound: position >= 0, isComplete: page.isComplete };
             }
-            if (rows[0].id === before) throw new ChatError('unsupported', 'The archive does not support paging.');
+            if (rows[0].id === before)
+                throw new ChatError('unsupported', 'The archive does not support paging.');
         }
     }
 
     /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
     async isKept(isContact) {
         if (this.#group) return this.#group.hasArchive;
-        const preferences = await this.#connection.request('get', xml('prefs', { xmlns: ns.MAM })).catch(ignoreRefusal);
+        const preferences = await this.#connection
+            .request('get', xml('prefs', { xmlns: ns.MAM }))
+            .catch(ignoreRefusal);
         /** @param {string} list */
         const isIn = (list) =>
             preferences
@@ -149,9 +169,13 @@ export class Archive {
                 ?.getChildren('jid')
                 .some((jid) => jid.text() === this.#address);
         const rule = preferences?.attrs.default;
-        return !isIn('never') && (isIn('always') || rule === 'always' || (rule === 'roster' && isContact));
+        return (
+            !isIn('never') &&
+            (isIn('always') || rule === 'always' || (rule === 'roster' && isContact))
+        );
     }
 }
 
 /** @param {Row[]} rows */
-export const recordsOf = (rows) => rows.map((row) => row.record).filter((record) => record !== undefined);
+export const recordsOf = (rows) =>
+    rows.map((row) => row.record).filter((record) => record !== undefined);

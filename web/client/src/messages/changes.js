@@ -15,7 +15,8 @@ const PAGES_MAX = 5;
 const isMessage = (record) => record.kind === 'message';
 
 /** Its own ids, and those of the messages that it edits or quotes. @param {MessageRecord & {kind: 'message'}} record */
-const idsOf = ({ ids, target, content }) => [...Object.values(ids), target, content.reply?.id].flatMap((id) => id || []);
+const idsOf = ({ ids, target, content }) =>
+    [...Object.values(ids), target, content.reply?.id].flatMap((id) => id || []);
 
 /**
  * The result can also have other messages. An archive that lacks this query has no result.
@@ -30,7 +31,9 @@ export async function laterChanges(archive, records, last) {
         const versions = remaining.splice(0, MESSAGES_PER_QUERY);
         for (let pages = 0, after = last; pages < PAGES_MAX; pages++) {
             const ids = new Set(versions.flatMap(idsOf));
-            const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(ignoreRefusal);
+            const page = await archive
+                .page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) })
+                .catch(ignoreRefusal);
             if (!page) return changes;
 
             const found = recordsOf(page.rows);

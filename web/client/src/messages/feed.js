@@ -55,9 +55,15 @@ export class Feed {
             const stanza = unwrap(outer, session.account);
             const record = stanza && readRecord(stanza, groups);
             if (!stanza || !record) return;
-            if (isEdit(record) && !record.ids.stanza && stanza.getChild('no-store', ns.HINTS)) record.isStep = true;
+            if (isEdit(record) && !record.ids.stanza && stanza.getChild('no-store', ns.HINTS))
+                record.isStep = true;
             const isDelayed = [outer, stanza].some((one) => one.getChild('delay', ns.DELAY));
-            this.#addInOrder({ record, stanza, isDelayed, isCarbon: stanza !== outer && !record.isGroup });
+            this.#addInOrder({
+                record,
+                stanza,
+                isDelayed,
+                isCarbon: stanza !== outer && !record.isGroup,
+            });
         });
         // Whatever is missed while offline comes after all that has arrived.
         session.status.subscribe(({ state }) => {
@@ -74,10 +80,12 @@ export class Feed {
         const { record } = arrival;
         const hasArchive = this.#groups.find(record.conversation)?.hasArchive ?? true;
         const isArchived = Boolean(record.ids.stanza) && hasArchive && record.kind !== 'error';
-        if (isEdit(record)) this.#steps = this.#steps.filter((step) => !hasSameTarget(step, record));
+        if (isEdit(record))
+            this.#steps = this.#steps.filter((step) => !hasSameTarget(step, record));
         if (record.isStep) this.#steps = [...this.#steps, record].slice(-STEPS_MAX);
         else if (!isArchived) this.#keep(record);
-        else if (arrival.stanza && !arrival.isDelayed && record.kind !== 'other') this.#closeGap(record);
+        else if (arrival.stanza && !arrival.isDelayed && record.kind !== 'other')
+            this.#closeGap(record);
 
         if (record.kind === 'event') this.#groups.find(record.conversation)?.noteMembers();
         if (record.kind === 'error' && record.target && this.isRemote(record.conversation)) {
@@ -99,7 +107,9 @@ export class Feed {
 
     /** @param {string} address */
     unarchived(address) {
-        return [...this.#unarchived, ...this.#session.storage.refusals.get()].filter((record) => record.conversation === address);
+        return [...this.#unarchived, ...this.#session.storage.refusals.get()].filter(
+            (record) => record.conversation === address,
+        );
     }
 
     /** @param {string} address */
@@ -116,7 +126,8 @@ export class Feed {
     /** @param {(record: MessageRecord) => boolean} matches */
     forget(matches) {
         this.#unarchived = this.#unarchived.filter((record) => !matches(record));
-        if (this.#session.storage.refusals.get().some(matches)) this.#changeRefusals((all) => all.filter((one) => !matches(one)));
+        if (this.#session.storage.refusals.get().some(matches))
+            this.#changeRefusals((all) => all.filter((one) => !matches(one)));
     }
 
     /** A record that stays encrypted is later replaced by the archive's copy. @param {Arrival & {stanza: Element}} arrival */
@@ -161,11 +172,17 @@ export class Feed {
 
     /** @param {(refusals: MessageRecord[]) => MessageRecord[]} change */
     #changeRefusals(change) {
-        if (!this.#session.isStopped) this.#session.storage.refusals.update(change).catch(logUnexpected);
+        if (!this.#session.isStopped)
+            this.#session.storage.refusals.update(change).catch(logUnexpected);
     }
 }
 
 /** @param {MessageRecord} step @param {MessageRecord & {target: string}} edit */
 function hasSameTarget(step, { conversation, author, target }) {
-    return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
+    return (
+        isEdit(step) &&
+        step.conversation === conversation &&
+        step.author === author &&
+        step.target === target
+    );
 }

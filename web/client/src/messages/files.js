@@ -33,7 +33,11 @@ export const webUrlOf = (link) => link.replace(/^aesgcm:/i, 'https:').split('#')
 /** The fields that are known, and no others. @param {FileInfo} file @returns {FileInfo} */
 export function infoOf(file) {
     const numbers = NUMBERS.flatMap((name) => (file[name] ? [[name, file[name]]] : []));
-    return { name: file.name, ...(file.type && { type: file.type }), ...Object.fromEntries(numbers) };
+    return {
+        name: file.name,
+        ...(file.type && { type: file.type }),
+        ...Object.fromEntries(numbers),
+    };
 }
 
 /**
@@ -50,7 +54,12 @@ export function writeFile(url, file) {
     });
     const data = { xmlns: ns.REFERENCE, type: 'data' };
     const sources = xml('sources', {}, xml('reference', { ...data, uri: url }));
-    const share = xml('media-sharing', { xmlns: ns.MEDIA_SHARING }, xml('file', { xmlns: ns.JINGLE_FILE }, fields), sources);
+    const share = xml(
+        'media-sharing',
+        { xmlns: ns.MEDIA_SHARING },
+        xml('file', { xmlns: ns.JINGLE_FILE }, fields),
+        sources,
+    );
     return [link, xml('reference', data, share)];
 }
 
@@ -59,8 +68,14 @@ export function readFiles(stanza) {
     const references = stanza.getChildren('reference', ns.REFERENCE);
     const shares = [
         ...stanza.getChildren('file-sharing', ns.FILE_SHARING),
-        ...references.flatMap((reference) => reference.getChildren('media-sharing', ns.MEDIA_SHARING)),
-    ].map((share) => ({ id: share.attrs.id, metadata: share.getChild('file'), url: urlIn(share.getChild('sources')) }));
+        ...references.flatMap((reference) =>
+            reference.getChildren('media-sharing', ns.MEDIA_SHARING),
+        ),
+    ].map((share) => ({
+        id: share.attrs.id,
+        metadata: share.getChild('file'),
+        url: urlIn(share.getChild('sources')),
+    }));
     const links = stanza.getChildren('x', ns.OOB).map((link) => link.getChildText('url'));
     const attached = readSources(stanza)?.urls.map(({ url }) => url) ?? [];
 
@@ -96,8 +111,12 @@ export function readSources(stanza) {
 /** A source cannot replace the URL that a file has. @param {Files} files @param {Sources} sources @returns {Files} */
 export function withSources({ file: first, moreFiles = [], fileIds = [] }, { urls }) {
     const [file, ...others] = (first ? [first, ...moreFiles] : []).map((one, position) => {
-        const url = urls.find((source) => !fileIds[position] || source.file === fileIds[position])?.url;
-        return url && !one.url ? { ...infoOf(one), name: one.name || plain(nameIn(url)), url } : one;
+        const url = urls.find(
+            (source) => !fileIds[position] || source.file === fileIds[position],
+        )?.url;
+        return url && !one.url
+            ? { ...infoOf(one), name: one.name || plain(nameIn(url)), url }
+            : one;
     });
     return { file, moreFiles: others };
 }
@@ -105,17 +124,26 @@ export function withSources({ file: first, moreFiles = [], fileIds = [] }, { url
 /** The text without what only stands for the files. @param {Element} stanza @param {string} text @param {Files} files */
 export function withoutLinks(stanza, text, { file, moreFiles = [] }) {
     if (!file?.url) return text;
-    const fallback = stanza.getChildren('fallback', ns.FALLBACK).find(({ attrs }) => attrs.for === ns.FILE_SHARING);
-    if ((fallback && !fallback.getChild('body')?.attrs.end) || stanza.getChild('sticker', ns.STICKERS)) return '';
+    const fallback = stanza
+        .getChildren('fallback', ns.FALLBACK)
+        .find(({ attrs }) => attrs.for === ns.FILE_SHARING);
+    if (
+        (fallback && !fallback.getChild('body')?.attrs.end) ||
+        stanza.getChild('sticker', ns.STICKERS)
+    )
+        return '';
     return [file, ...moreFiles].reduceRight(
-        (rest, { url }) => (url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest),
+        (rest, { url }) =>
+            url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest,
         text,
     );
 }
 
 /** @param {Element | undefined} sources */
 function urlIn(sources) {
-    const urls = sources?.getChildElements().map((source) => source.attrs[source.is('reference') ? 'uri' : 'target']);
+    const urls = sources
+        ?.getChildElements()
+        .map((source) => source.attrs[source.is('reference') ? 'uri' : 'target']);
     return urls?.find(isWebUrl);
 }
 

@@ -74,10 +74,13 @@ function withReaders(all) {
             lists.clear();
         }
         const { message, author } = folded;
-        const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => (one === author ? [] : reader));
+        const readBy =
+            lists.get(author) ??
+            [...readers].flatMap(([one, reader]) => (one === author ? [] : reader));
         lists.set(author, readBy);
         if (readBy.length === 0 || message.event) return message;
-        if (!folded.asRead || !isEqual(folded.asRead.readBy, readBy)) folded.asRead = { ...message, readBy };
+        if (!folded.asRead || !isEqual(folded.asRead.readBy, readBy))
+            folded.asRead = { ...message, readBy };
         return folded.asRead;
     });
     return messages.reverse();
@@ -117,7 +120,10 @@ export function foldEach(records, hasOlder) {
     return new Map(
         index.items.map((item) => {
             const { record, hasReadMarker, readers } = item;
-            return [record, { message: toMessage(item, index), author: record.author, hasReadMarker, readers }];
+            return [
+                record,
+                { message: toMessage(item, index), author: record.author, hasReadMarker, readers },
+            ];
         }),
     );
 }
@@ -182,7 +188,8 @@ class Index {
      */
     rememberTarget(record) {
         if (record.kind === 'retraction') this.#earlierTargets.set(record, this.#findNamed(record));
-        if (record.kind === 'reactions') this.#earlierTargets.set(record, this.referredToBy(record, record.target));
+        if (record.kind === 'reactions')
+            this.#earlierTargets.set(record, this.referredToBy(record, record.target));
         if (record.kind === 'message' && record.content.reply) {
             this.#earlierTargets.set(record, this.referredToBy(record, record.content.reply.id));
         }
@@ -191,7 +198,9 @@ class Index {
     /** The author's own message that has announced a file. @param {MessageRecord} record @param {string} id */
     announcement(record, id) {
         const item = this.#findNamed({ ...record, target: id });
-        return item?.record.author === record.author && (item.content?.file || item.retracted) ? item : undefined;
+        return item?.record.author === record.author && (item.content?.file || item.retracted)
+            ? item
+            : undefined;
     }
 
     /** Only a unique id can name a later message. @param {MessageRecord & {kind: 'retraction'}} record */
@@ -199,7 +208,9 @@ class Index {
         const earlier = this.#earlierTargets.get(record);
         if (earlier) return earlier;
         const later = this.#findNamed(record);
-        return [later?.record.ids.origin, later?.record.ids.stanza].includes(record.target) ? later : undefined;
+        return [later?.record.ids.origin, later?.record.ids.stanza].includes(record.target)
+            ? later
+            : undefined;
     }
 
     /** In a group, some clients name their own id instead of the stanza-id. @param {MessageRecord & {target: string}} record */
@@ -215,7 +226,9 @@ class Index {
     referredToBy(record, id) {
         const earlier = this.#earlierTargets.get(record);
         if (earlier) return earlier;
-        return record.isGroup ? this.#byStanzaId.get(id) : (this.sentBy(OWN, id) ?? this.sentBy('peer', id));
+        return record.isGroup
+            ? this.#byStanzaId.get(id)
+            : (this.sentBy(OWN, id) ?? this.sentBy('peer', id));
     }
 }
 
@@ -232,7 +245,8 @@ function noteFailure(item, change) {
 /** @param {Index} index @param {MessageRecord & {kind: 'message'}} record @param {boolean} hasOlder */
 function addMessage(index, record, hasOlder) {
     const { author, content, target } = record;
-    const announcement = content.sources && !record.isUnverified && index.announcement(record, content.sources.id);
+    const announcement =
+        content.sources && !record.isUnverified && index.announcement(record, content.sources.id);
     if (announcement) return addSources(index, announcement, record);
     if (!target || record.isUnverified) return void index.add(record, { content });
 
@@ -244,14 +258,18 @@ function addMessage(index, record, hasOlder) {
         original.isEdited = true;
         index.addVersion(original, record);
     } else if (!original && !hasOlder && !record.isStep) {
-        index.addVersion(index.add(record, { content, isEdited: true }), { author, ids: { id: target } });
+        index.addVersion(index.add(record, { content, isEdited: true }), {
+            author,
+            ids: { id: target },
+        });
     }
 }
 
 /** @param {Index} index @param {Item} item @param {MessageRecord & {kind: 'message'}} record */
 function addSources(index, item, record) {
     const { sources } = record.content;
-    if (item.content && sources) item.content = { ...item.content, ...withSources(item.content, sources) };
+    if (item.content && sources)
+        item.content = { ...item.content, ...withSources(item.content, sources) };
     item.sourceId ??= record.ids.stanza;
     index.addVersion(item, record);
 }
@@ -275,7 +293,8 @@ function addTombstone(index, record) {
  */
 function retract(index, record) {
     const item = index.retractedBy(record);
-    if (!item && !record.isUnverified && !record.unsent?.error) index.retractedElsewhere.add(record.target);
+    if (!item && !record.isUnverified && !record.unsent?.error)
+        index.retractedElsewhere.add(record.target);
     if (!item || record.isUnverified || noteFailure(item, record)) return;
     if (record.author === ROOM) item.retracted ??= { by: 'moderator', reason: record.reason };
     else if (record.author === item.record.author) item.retracted ??= { by: 'sender' };
@@ -286,7 +305,10 @@ function react(index, record) {
     const item = index.referredToBy(record, record.target);
     if (!item || noteFailure(item, record)) return;
     item.reactions ??= new Map();
-    item.reactions.set(record.author, { name: record.nickname ?? record.sender ?? '', emojis: record.emojis });
+    item.reactions.set(record.author, {
+        name: record.nickname ?? record.sender ?? '',
+        emojis: record.emojis,
+    });
 }
 
 /** @param {Index} index @param {MessageRecord & {target: string}} record */
@@ -323,7 +345,8 @@ function quotationOf(item, index) {
     if (!reply) return undefined;
     const { id } = reply;
     const original = index.referredToBy(item.replyEdit ?? item.record, id);
-    if (!original) return index.retractedElsewhere.has(id) ? { id, text: '', isRetracted: true } : reply;
+    if (!original)
+        return index.retractedElsewhere.has(id) ? { id, text: '', isRetracted: true } : reply;
 
     const key = keyOf(original.record);
     if (original.retracted) return { id, key, text: '', isRetracted: true };
@@ -336,7 +359,15 @@ function toMessage(item, index) {
     const { record, retracted, state, error } = item;
     const { conversation, sender, nickname, time, ids } = record;
     const content = visibleContent(item);
-    const { text = '', elements = [], mentions = [], file, invitesTo, unsupported, encryption } = content ?? {};
+    const {
+        text = '',
+        elements = [],
+        mentions = [],
+        file,
+        invitesTo,
+        unsupported,
+        encryption,
+    } = content ?? {};
     const moreFiles = content?.moreFiles?.filter(({ url }) => url);
     const captioned = index.sentBy(record.author, content?.captionOf);
     const isOwn = record.author === OWN;
@@ -350,7 +381,8 @@ function toMessage(item, index) {
         text,
         file,
         moreFiles: moreFiles?.length ? moreFiles : undefined,
-        captionOf: captioned && visibleContent(captioned)?.file ? keyOf(captioned.record) : undefined,
+        captionOf:
+            captioned && visibleContent(captioned)?.file ? keyOf(captioned.record) : undefined,
         isForwarded: content?.isForwarded,
         isUnstyled: content?.isUnstyled,
         event: record.kind === 'event' ? record.event : undefined,

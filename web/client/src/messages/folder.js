@@ -33,7 +33,10 @@ export class Folder {
      */
     fold(records, { hasOlder }) {
         const affected = this.#connectedWith(this.#replace(records));
-        const stale = hasOlder === this.#hasOlder ? this.#slots.filter((slot) => affected.has(slot)) : this.#slots;
+        const stale =
+            hasOlder === this.#hasOlder
+                ? this.#slots.filter((slot) => affected.has(slot))
+                : this.#slots;
         this.#hasOlder = hasOlder;
 
         const results = foldEach(
@@ -45,7 +48,9 @@ export class Folder {
             // The same record can be in the list twice.
             results.delete(slot.record);
         }
-        return withReadState(this.#slots.map((slot) => slot.folded).filter((folded) => folded !== undefined));
+        return withReadState(
+            this.#slots.map((slot) => slot.folded).filter((folded) => folded !== undefined),
+        );
     }
 
     /** Returns the slots that were removed or added. @param {readonly MessageRecord[]} records */
@@ -58,7 +63,9 @@ export class Folder {
         while (head + tail < shared && old.at(-1 - tail)?.record === records.at(-1 - tail)) tail++;
 
         const removed = old.slice(head, old.length - tail);
-        const added = records.slice(head, records.length - tail).map((record) => ({ record, folded: undefined }));
+        const added = records
+            .slice(head, records.length - tail)
+            .map((record) => ({ record, folded: undefined }));
         this.#slots = old.slice(0, head).concat(added, old.slice(old.length - tail));
         for (const slot of removed) this.#unlink(slot);
         for (const slot of added) this.#link(slot);
@@ -89,7 +96,8 @@ export class Folder {
         const followed = new Set();
         for (const slot of connected) {
             for (const link of linksOf(slot.record)) {
-                if (!followed.has(link)) this.#byLink.get(link)?.forEach((other) => connected.add(other));
+                if (!followed.has(link))
+                    this.#byLink.get(link)?.forEach((other) => connected.add(other));
                 followed.add(link);
             }
         }

@@ -58,20 +58,36 @@ export class Markers {
         this.#flush = new Job(session, (connection) => this.#sendAll(connection));
         entries.settled.on(() => this.#unsent.size > 0 && this.#flush.schedule());
         session.opened.then(
-            () => session.storage.marks.get().forEach((mark) => this.#marks.has(mark.conversation) || this.#add(mark)),
+            () =>
+                session.storage.marks
+                    .get()
+                    .forEach((mark) => this.#marks.has(mark.conversation) || this.#add(mark)),
             () => {},
         );
         session.stanzas.on((stanza) => {
-            if (session.isFromAccount(stanza)) this.#readPositions(eventOf(stanza, ns.DISPLAYED)?.getChildren('item') ?? []);
+            if (session.isFromAccount(stanza))
+                this.#readPositions(eventOf(stanza, ns.DISPLAYED)?.getChildren('item') ?? []);
         });
         feed.arrived.on(({ record, stanza, isCarbon }) => {
             const { conversation, ids } = record;
-            if (record.author === OWN && record.kind === 'read') this.#move(conversation, record.target);
-            const isReadable = record.kind === 'message' && record.content.unsupported !== 'encrypted';
+            if (record.author === OWN && record.kind === 'read')
+                this.#move(conversation, record.target);
+            const isReadable =
+                record.kind === 'message' && record.content.unsupported !== 'encrypted';
             const wantsReceipt = isReadable && stanza?.getChild('request', ns.RECEIPTS);
             // A receipt reveals that the user is online.
-            if (wantsReceipt && !isCarbon && record.author !== OWN && contacts.seesPresence(conversation)) {
-                session.connection?.send(markerMessage(conversation, xml('received', { xmlns: ns.RECEIPTS, id: ids.id })));
+            if (
+                wantsReceipt &&
+                !isCarbon &&
+                record.author !== OWN &&
+                contacts.seesPresence(conversation)
+            ) {
+                session.connection?.send(
+                    markerMessage(
+                        conversation,
+                        xml('received', { xmlns: ns.RECEIPTS, id: ids.id }),
+                    ),
+                );
             }
         });
     }
@@ -87,7 +103,11 @@ export class Markers {
     isMarkedUnread(address) {
         const entry = this.#parts.entries.get(address);
         const mark = this.#marks.get(address);
-        return Boolean(entry?.markedUnread && !this.#ended.has(entry) && !(mark?.endsUnreadMark && this.#unsent.has(mark)));
+        return Boolean(
+            entry?.markedUnread &&
+            !this.#ended.has(entry) &&
+            !(mark?.endsUnreadMark && this.#unsent.has(mark)),
+        );
     }
 
     /**
@@ -107,7 +127,9 @@ export class Markers {
         const { conversation } = first;
         const endsUnreadMark = this.isMarkedUnread(conversation);
         const isOwn = messages[messages.length - 1].isOwn;
-        const isKnown = messages.every((message) => this.isAt(message)) || (isOwn && entries.isRead(conversation));
+        const isKnown =
+            messages.every((message) => this.isAt(message)) ||
+            (isOwn && entries.isRead(conversation));
         if ((isKnown && !endsUnreadMark) || session.isStopped || session.isLoggingOut) return;
 
         const keys = messages.map(({ key }) => key);
@@ -130,7 +152,10 @@ export class Markers {
             endsUnreadMark: endsUnreadMark || (last?.endsUnreadMark && this.#unsent.has(last)),
         };
         this.#add(mark);
-        this.#store((marks) => [...marks.filter((other) => other.conversation !== conversation), mark]);
+        this.#store((marks) => [
+            ...marks.filter((other) => other.conversation !== conversation),
+            mark,
+        ]);
     }
 
     /** An invitation that has been answered has been read, even if its chat was not opened. @param {string} group */
@@ -140,7 +165,8 @@ export class Markers {
             const [entry, arrived] = [entries.get(address), entries.arrived(address)];
             const latest = arrived.at(-1) ?? entry?.latest;
             const unread = (entry?.unread ?? 0) + arrived.length;
-            if (unread === 1 && latest?.kind === 'message' && latest.content.invitesTo === group) this.markRead(fold([latest]));
+            if (unread === 1 && latest?.kind === 'message' && latest.content.invitesTo === group)
+                this.markRead(fold([latest]));
         }
     }
 
@@ -170,11 +196,17 @@ export class Markers {
             const entry = entries.get(conversation);
             await this.#send(connection, mark);
             if (mark.endsUnreadMark && entry?.markedUnread) {
-                await connection.request('set', changeRequest(conversation, { markedUnread: false })).catch(ignoreRefusal);
+                await connection
+                    .request('set', changeRequest(conversation, { markedUnread: false }))
+                    .catch(ignoreRefusal);
                 this.#ended.add(entry);
             }
             this.#unsent.delete(mark);
-            this.#store((marks) => marks.filter((other) => other.conversation !== conversation || other.keys[0] !== keys[0]));
+            this.#store((marks) =>
+                marks.filter(
+                    (other) => other.conversation !== conversation || other.keys[0] !== keys[0],
+                ),
+            );
             this.#move(conversation, stanza ?? id);
             this.marked.emit(conversation);
         }
@@ -185,15 +217,24 @@ export class Markers {
         const { groups, entries } = this.#parts;
         const group = groups.find(conversation);
         const isRead = entries.get(conversation) && entries.isRead(conversation);
-        if (!group && id && (await sendMarker(connection, conversation, id)) && !announcement) return;
+        if (!group && id && (await sendMarker(connection, conversation, id)) && !announcement)
+            return;
         if (!stanza || isRead) return;
 
         if (group && id && (await this.#isSmall(connection, group).catch(ignoreRefusal))) {
             const marker = xml('displayed', { xmlns: ns.MARKERS, id: announcement ?? stanza });
             connection.send(markerMessage(conversation, marker, 'groupchat'));
         }
-        const position = xml('stanza-id', { xmlns: ns.STANZA_ID, by: group ? conversation : connection.account, id: stanza });
-        const item = xml('item', { id: conversation }, xml('displayed', { xmlns: ns.DISPLAYED }, position));
+        const position = xml('stanza-id', {
+            xmlns: ns.STANZA_ID,
+            by: group ? conversation : connection.account,
+            id: stanza,
+        });
+        const item = xml(
+            'item',
+            { id: conversation },
+            xml('displayed', { xmlns: ns.DISPLAYED }, position),
+        );
         await publishPrivate(connection, ns.DISPLAYED, item).catch(ignoreRefusal);
     }
 
@@ -222,7 +263,11 @@ export class Markers {
 
     /** @param {Element[]} items */
     #readPositions(items) {
-        for (const item of items) this.#move(item.attrs.id ?? '', item.getChild('displayed')?.getChild('stanza-id')?.attrs.id);
+        for (const item of items)
+            this.#move(
+                item.attrs.id ?? '',
+                item.getChild('displayed')?.getChild('stanza-id')?.attrs.id,
+            );
     }
 
     /** @param {string} address @param {string | undefined} id */

@@ -14,7 +14,13 @@ export function writeMentions({ to, text = '', mentions = [] }, quotation) {
     const offset = (index) => [...(quotation + text.slice(0, index))].length;
     return mentions.map(({ address, nickname, start, end }) => {
         const uri = `xmpp:${encodeURI(address ?? `${to}/${nickname}`).replace(/[?#]/g, encodeURIComponent)}`;
-        return xml('reference', { xmlns: ns.REFERENCE, type: 'mention', uri, begin: offset(start), end: offset(end) });
+        return xml('reference', {
+            xmlns: ns.REFERENCE,
+            type: 'mention',
+            uri,
+            begin: offset(start),
+            end: offset(end),
+        });
     });
 }
 
@@ -32,7 +38,9 @@ export function readMentions(stanza, body, text, skipped) {
 
     /** @type {Mention[]} */
     const mentions = [];
-    for (const { attrs } of references.sort((one, other) => Number(one.attrs.begin) - Number(other.attrs.begin))) {
+    for (const { attrs } of references.sort(
+        (one, other) => Number(one.attrs.begin) - Number(other.attrs.begin),
+    )) {
         const person = attrs.type === 'mention' && personIn(attrs.uri);
         const start = indexAt(attrs.begin);
         const end = indexAt(attrs.end);

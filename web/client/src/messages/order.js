@@ -22,7 +22,10 @@ export function interleave(archived, others) {
         const follows = positions.get(record.gap?.follows);
         const end = follows === undefined ? positions.get(record.gap?.precedes) : follows + 1;
         // If neither neighbour is known, only the server's time remains.
-        while (next < (end ?? archived.length) && (end !== undefined || archived[next].time <= record.time)) {
+        while (
+            next < (end ?? archived.length) &&
+            (end !== undefined || archived[next].time <= record.time)
+        ) {
             merged.push(archived[next++]);
         }
         merged.push(record);

@@ -11,7 +11,10 @@
  */
 export function readUpTo(message, timeline, unread) {
     // The list's preview of a file lacks a URL that has arrived separately.
-    if (!timeline) return message.event || (message.unsupported === 'encrypted' && !message.isOwn) ? [] : [message];
+    if (!timeline)
+        return message.event || (message.unsupported === 'encrypted' && !message.isOwn)
+            ? []
+            : [message];
 
     const end = timeline.findIndex(({ key }) => key === message.key) + 1;
     const messages = timeline.slice(0, end).filter(({ event }) => !event);
@@ -23,4 +26,5 @@ export function readUpTo(message, timeline, unread) {
 }
 
 /** @param {Message} message */
-const isReadable = ({ unsupported, file }) => unsupported !== 'encrypted' && (!file || Boolean(file.url));
+const isReadable = ({ unsupported, file }) =>
+    unsupported !== 'encrypted' && (!file || Boolean(file.url));

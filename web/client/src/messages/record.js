@@ -70,12 +70,15 @@ const STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.or
 export function unwrap(stanza, account) {
     const { from = account } = stanza.attrs;
     const carbon = stanza.getChild('sent', ns.CARBONS) ?? stanza.getChild('received', ns.CARBONS);
-    if (carbon) return from === account ? carbon.getChild('forwarded')?.getChild('message') : undefined;
+    if (carbon)
+        return from === account ? carbon.getChild('forwarded')?.getChild('message') : undefined;
 
     const items = stanza.getChild('event', ns.EVENT)?.getChild('items');
     if (items?.attrs.node === ns.MUCSUB_MESSAGES) {
         const message = items.getChild('item')?.getChild('message');
-        return message?.attrs.type === 'groupchat' && bare(message.attrs.from ?? '') === from ? message : undefined;
+        return message?.attrs.type === 'groupchat' && bare(message.attrs.from ?? '') === from
+            ? message
+            : undefined;
     }
     return stanza.is('message') && !stanza.getChild('result', ns.MAM) ? stanza : undefined;
 }
@@ -98,13 +101,21 @@ export function readRecord(stanza, reader, archived) {
 
     const conversation = group && !isGroup ? peer : bare(peer);
     const archive = isGroup ? conversation : account;
-    const stanzaId = stanza.getChildren('stanza-id', ns.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+    const stanzaId = stanza
+        .getChildren('stanza-id', ns.STANZA_ID)
+        .find(({ attrs }) => attrs.by === archive)?.attrs.id;
     const delay = archived?.delay ?? stanza.getChild('delay', ns.DELAY);
-    const person = isOwn ? { author: OWN, sender: account } : { author: 'peer', sender: conversation, isUnverified: !!group };
+    const person = isOwn
+        ? { author: OWN, sender: account }
+        : { author: 'peer', sender: conversation, isUnverified: !!group };
     return {
         conversation,
         isGroup,
-        ids: { id, origin: stanza.getChild('origin-id', ns.STANZA_ID)?.attrs.id, stanza: archived?.id ?? stanzaId },
+        ids: {
+            id,
+            origin: stanza.getChild('origin-id', ns.STANZA_ID)?.attrs.id,
+            stanza: archived?.id ?? stanzaId,
+        },
         time: Date.parse(delay?.attrs.stamp ?? '') || reader.now(),
         ...(group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person),
         ...(stanza.getChild('automatic', ns.CONVERSATIONS) && { isAutomatic: true }),
@@ -115,7 +126,8 @@ export function readRecord(stanza, reader, archived) {
 /** @param {Element} stanza @returns {Payload} */
 export function readPayload(stanza) {
     const { type, id = '' } = stanza.attrs;
-    if (type === 'error') return { kind: 'error', target: id, error: reasonOf(errorOf(stanza.getChild('error'))) };
+    if (type === 'error')
+        return { kind: 'error', target: id, error: reasonOf(errorOf(stanza.getChild('error'))) };
 
     // The body of an invitation is only for apps that cannot read it.
     if (stanza.getChild('x', ns.MUC_USER)?.getChild('invite')) return { kind: 'other' };
@@ -128,12 +140,20 @@ export function readPayload(stanza) {
         const isModerated = type === 'groupchat' && tombstone.getChild('moderated', ns.MODERATE);
         const reason = tombstone.getChildText('reason') ?? undefined;
         const retraction = tombstone.attrs.id;
-        return { kind: 'tombstone', retraction, retracted: isModerated ? { by: 'moderator', reason } : { by: 'sender' } };
+        return {
+            kind: 'tombstone',
+            retraction,
+            retracted: isModerated ? { by: 'moderator', reason } : { by: 'sender' },
+        };
     }
 
     const retract = stanza.getChild('retract', ns.RETRACT);
     if (retract)
-        return { kind: 'retraction', target: retract.attrs.id ?? '', reason: retract.getChildText('reason') ?? undefined };
+        return {
+            kind: 'retraction',
+            target: retract.attrs.id ?? '',
+            reason: retract.getChildText('reason') ?? undefined,
+        };
 
     const reactions = stanza.getChild('reactions', ns.REACTIONS);
     if (reactions) {
@@ -147,7 +167,12 @@ export function readPayload(stanza) {
     }
 
     const content = readContent(stanza);
-    if (content) return { kind: 'message', content, target: stanza.getChild('replace', ns.CORRECT)?.attrs.id };
+    if (content)
+        return {
+            kind: 'message',
+            content,
+            target: stanza.getChild('replace', ns.CORRECT)?.attrs.id,
+        };
 
     const read = stanza.getChild('displayed', ns.MARKERS)?.attrs.id;
     if (read) return { kind: 'read', target: read };
@@ -155,7 +180,9 @@ export function readPayload(stanza) {
     if (delivered) return { kind: 'delivered', target: delivered };
 
     // The server counts these as unread, so the user must be able to read them.
-    return stanza.getChild('body') ? { kind: 'message', content: { text: '', elements: [] } } : { kind: 'other' };
+    return stanza.getChild('body')
+        ? { kind: 'message', content: { text: '', elements: [] } }
+        : { kind: 'other' };
 }
 
 /** Only the group itself can announce a change of its members. @param {Element} stanza @returns {Message['event']} */
@@ -169,7 +196,8 @@ function readEvent(stanza) {
 /** @param {Element} stanza @returns {Content | undefined} */
 function readContent(stanza) {
     const body = stanza.getChildText('body') ?? '';
-    const isOpenPgp = stanza.getChild('openpgp', ns.OPENPGP) || stanza.getChild('x', ns.OPENPGP_OLD);
+    const isOpenPgp =
+        stanza.getChild('openpgp', ns.OPENPGP) || stanza.getChild('x', ns.OPENPGP_OLD);
     if (
         isOpenPgp ||
         stanza.getChild('encrypted')?.getChild('payload') ||
@@ -177,7 +205,8 @@ function readContent(stanza) {
     ) {
         return { text: '', elements: [], unsupported: 'encrypted' };
     }
-    const isCall = stanza.getChild('propose', ns.CALLS) || stanza.getChild('invite', ns.CALL_INVITES);
+    const isCall =
+        stanza.getChild('propose', ns.CALLS) || stanza.getChild('invite', ns.CALL_INVITES);
     if (isCall) return { text: '', elements: [], unsupported: 'call' };
     const { jid, reason = '' } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
     if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
@@ -187,7 +216,8 @@ function readContent(stanza) {
         .filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? ns.CLIENT))
         .map(toPlain);
     const files = readFiles(stanza);
-    if (!body && !files.file && !(elements.length && stanza.getChild('store', ns.HINTS))) return undefined;
+    if (!body && !files.file && !(elements.length && stanza.getChild('store', ns.HINTS)))
+        return undefined;
 
     const { text, reply } = splitReply(stanza, body);
     const shown = withoutLinks(stanza, text, files);
@@ -217,6 +247,11 @@ export function splitReply(stanza, body) {
         .find(({ attrs }) => attrs.for === ns.REPLY)
         ?.getChild('body')?.attrs;
     const characters = [...body];
-    const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join('');
-    return { text: characters.join(''), reply: { id, text: quotation.replace(/^> ?/gm, '').trim() } };
+    const quotation = characters
+        .splice(Number(range?.start), Number(range?.end) - Number(range?.start))
+        .join('');
+    return {
+        text: characters.join(''),
+        reply: { id, text: quotation.replace(/^> ?/gm, '').trim() },
+    };
 }

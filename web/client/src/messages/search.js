@@ -16,11 +16,16 @@ export async function search({ session, groups }, words, conversation) {
     const { rows } = await query(conversation);
     // A group erases a retracted message, but an account's archive need not.
     const isGroup = conversation && groups.find(conversation);
-    const changes = isGroup ? [] : laterChanges(new Archive(connection, groups, conversation), recordsOf(rows), rows[0]?.id);
+    const changes = isGroup
+        ? []
+        : laterChanges(new Archive(connection, groups, conversation), recordsOf(rows), rows[0]?.id);
 
     // Other servers must not learn what the user is looking for.
     const others = conversation ? [] : groups.all().filter((group) => group.isLocal);
-    const [later, ...pages] = await Promise.all([changes, ...others.map((group) => query(group.address).catch(ignoreRefusal))]);
+    const [later, ...pages] = await Promise.all([
+        changes,
+        ...others.map((group) => query(group.address).catch(ignoreRefusal)),
+    ]);
     const records = recordsOf([...rows, ...pages.flatMap((page) => page?.rows ?? [])]);
     const addresses = new Set(records.map((record) => record.conversation));
     return [...addresses]
@@ -33,12 +38,16 @@ export async function search({ session, groups }, words, conversation) {
 function resultsIn(address, records, changes, words) {
     /** @param {MessageRecord} record */
     const belongs = ({ conversation }) => conversation === address;
-    const found = records.filter((record) => belongs(record) && !isEncrypted(record) && !isOnlyQuoted(record, words));
+    const found = records.filter(
+        (record) => belongs(record) && !isEncrypted(record) && !isOnlyQuoted(record, words),
+    );
     const current = fold([...found, ...changes.filter(belongs)]);
     const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
     // The quoted message may have been retracted since.
     return fold(found).flatMap((message) =>
-        retracted.has(message.key) ? [] : { ...message, replyTo: message.replyTo && { id: message.replyTo.id, text: '' } },
+        retracted.has(message.key)
+            ? []
+            : { ...message, replyTo: message.replyTo && { id: message.replyTo.id, text: '' } },
     );
 }
 

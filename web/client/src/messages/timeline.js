@@ -26,7 +26,14 @@ const noChanges = () => ({ records: [], covered: new Set() });
 
 /** @implements {api.Timeline} */
 export class Timeline {
-    #state = new Value(/** @type {api.TimelineState} */ ({ messages: [], isLoading: true, hasOlder: false, hasNewer: false }));
+    #state = new Value(
+        /** @type {api.TimelineState} */ ({
+            messages: [],
+            isLoading: true,
+            hasOlder: false,
+            hasNewer: false,
+        }),
+    );
     get = this.#state.get;
     subscribe = this.#state.subscribe;
 
@@ -61,7 +68,9 @@ export class Timeline {
         this.#address = address;
         this.#around = around?.ids.stanza;
         this.#showsEvents = events;
-        this.#sync = new Job(session, (connection) => this.#inTurn(() => this.#synchronise(connection)));
+        this.#sync = new Job(session, (connection) =>
+            this.#inTurn(() => this.#synchronise(connection)),
+        );
         this.#unsent = new Value(outbox.records(address));
         this.#subscriptions = [
             onClose,
@@ -69,9 +78,15 @@ export class Timeline {
                 this.#later.covered.clear();
                 this.#sync.schedule();
             }),
-            ...[groups.entered, groups.outdated].map(({ on }) => on((group) => group === address && this.#sync.schedule())),
-            feed.arrived.on((arrival) => arrival.record.conversation === address && this.#receive(arrival)),
-            feed.deleted.on((deleted) => deleted === address && this.#inTurn(async () => this.#restart())),
+            ...[groups.entered, groups.outdated].map(({ on }) =>
+                on((group) => group === address && this.#sync.schedule()),
+            ),
+            feed.arrived.on(
+                (arrival) => arrival.record.conversation === address && this.#receive(arrival),
+            ),
+            feed.deleted.on(
+                (deleted) => deleted === address && this.#inTurn(async () => this.#restart()),
+            ),
             feed.stepsEnded.on((ended) => ended === address && this.#publish()),
             session.storage.refusals.subscribe(() => this.#publish()),
             outbox.changed.on(() => this.#unsent.set(outbox.records(address))),
@@ -91,7 +106,10 @@ export class Timeline {
         if (isArchived) {
             if (!isDelayed) this.#live.push(record);
             // Only the archive has the position of the user's own message, and the address behind a nickname for a subscriber.
-            const lacksSender = record.nickname && !record.sender && this.#parts.groups.find(this.#address)?.showsAddresses;
+            const lacksSender =
+                record.nickname &&
+                !record.sender &&
+                this.#parts.groups.find(this.#address)?.showsAddresses;
             this.#sync.schedule(isDelayed || !stanza || lacksSender ? 0 : VERIFY_MS);
         } else if (record.isStep) {
             this.#sync.schedule(VERIFY_MS);
@@ -148,7 +166,10 @@ export class Timeline {
         const covered = this.#live.length;
         const last = this.#rows.at(-1)?.id;
         if (last) {
-            const { rows, isFound, isComplete } = await archive.backTo((row) => row.id === last, CATCH_UP_ROWS_MAX);
+            const { rows, isFound, isComplete } = await archive.backTo(
+                (row) => row.id === last,
+                CATCH_UP_ROWS_MAX,
+            );
             this.#noteMissed(isFound ? rows.slice(1) : rows);
             this.#rows = isFound ? [...this.#rows, ...rows.slice(1)] : rows;
             if (!isFound) this.#window.hasOlder = !isComplete;
@@ -175,14 +196,25 @@ export class Timeline {
     /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
     async #extend(archive, side) {
         const isOlder = side === 'hasOlder';
-        for (let pages = 0, messages = 0; pages < STEP_PAGES_MAX && messages < STEP_MESSAGES; pages++) {
-            const query = isOlder ? { before: this.#rows[0]?.id ?? '' } : { after: this.#rows.at(-1)?.id };
-            const { rows, isComplete } = await archive.page({ ...query, max: pages < 2 ? PAGE_ROWS : PAGE_ROWS_MAX });
+        for (
+            let pages = 0, messages = 0;
+            pages < STEP_PAGES_MAX && messages < STEP_MESSAGES;
+            pages++
+        ) {
+            const query = isOlder
+                ? { before: this.#rows[0]?.id ?? '' }
+                : { after: this.#rows.at(-1)?.id };
+            const { rows, isComplete } = await archive.page({
+                ...query,
+                max: pages < 2 ? PAGE_ROWS : PAGE_ROWS_MAX,
+            });
             if (!isOlder || this.#rows.length === 0) this.#noteMissed(rows);
             this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
             this.#window[side] = !isComplete;
             if (isComplete) return;
-            messages += recordsOf(rows).filter((record) => record.kind === 'message' && !record.target).length;
+            messages += recordsOf(rows).filter(
+                (record) => record.kind === 'message' && !record.target,
+            ).length;
         }
     }
 
@@ -195,7 +227,8 @@ export class Timeline {
     /** @param {Archive} archive */
     async #loadChanges(archive) {
         // Other servers may ignore the filter, and send everything.
-        if (!this.#window.hasNewer || this.#parts.groups.find(this.#address)?.isLocal === false) return;
+        if (!this.#window.hasNewer || this.#parts.groups.find(this.#address)?.isLocal === false)
+            return;
         const { records, covered } = this.#later;
         const rows = this.#rows.filter((row) => !covered.has(row));
         records.push(...(await laterChanges(archive, recordsOf(rows), this.#rows.at(-1)?.id)));
@@ -207,7 +240,11 @@ export class Timeline {
         const { feed, outbox } = this.#parts;
         const archived = recordsOf(this.#rows);
         const unarchived = feed.unarchived(this.#address);
-        const unsent = reuse(this.#unsent.get(), outbox.records(this.#address), (record) => record.ids.id ?? '');
+        const unsent = reuse(
+            this.#unsent.get(),
+            outbox.records(this.#address),
+            (record) => record.ids.id ?? '',
+        );
         const { hasOlder, hasNewer, isLoading } = this.#window;
         const stored = archived.concat(hasNewer ? this.#later.records : [], this.#live);
         const records = interleave(stored, unarchived).concat(feed.steps(this.#address), unsent);
@@ -218,6 +255,9 @@ export class Timeline {
             messages = messages.filter((message) => ids.has(message.ids.stanza));
         }
         if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
-        this.#state.set({ ...this.#window, messages: reuse(this.get().messages, messages, (message) => message.key) });
+        this.#state.set({
+            ...this.#window,
+            messages: reuse(this.get().messages, messages, (message) => message.key),
+        });
     }
 }

@@ -21,10 +21,14 @@ export class Typing {
     constructor(parts, address) {
         this.#parts = parts;
         this.#address = address;
-        parts.session.status.subscribe(() => this.names.get().forEach((name) => this.#note(name, false)));
+        parts.session.status.subscribe(() =>
+            this.names.get().forEach((name) => this.#note(name, false)),
+        );
         parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
             if (record.conversation !== address || isDelayed || record.kind === 'error') return;
-            const state = stanza?.getChildElements().find((child) => child.getNS() === ns.CHAT_STATES);
+            const state = stanza
+                ?.getChildElements()
+                .find((child) => child.getNS() === ns.CHAT_STATES);
             if (record.author === OWN) {
                 if (record.kind === 'message') this.#announcedAt = 0;
             } else if (state || record.kind === 'message') {

@@ -24,7 +24,8 @@ export function compose(entry, isGroup) {
 
 /** @param {Entry} entry @param {boolean} isGroup */
 function payload(entry, isGroup) {
-    const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
+    const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } =
+        entry;
     if (reactions) {
         const emojis = reactions.emojis.map((emoji) => xml('reaction', {}, emoji));
         return xml('reactions', { xmlns: ns.REACTIONS, id: reactions.id }, emojis);
@@ -45,12 +46,19 @@ function payload(entry, isGroup) {
         url && writeFile(url, entry.file),
         reply && xml('reply', { xmlns: ns.REPLY, id: reply.id, to: reply.to }),
         quotation &&
-            xml('fallback', { xmlns: ns.FALLBACK, for: ns.REPLY }, xml('body', { start: 0, end: [...quotation].length })),
+            xml(
+                'fallback',
+                { xmlns: ns.FALLBACK, for: ns.REPLY },
+                xml('body', { start: 0, end: [...quotation].length }),
+            ),
         writeMentions(entry, quotation),
         captionOf && xml('caption', { xmlns: ns.EIDER_CLIENT, of: captionOf }),
         isForwarded && xml('copy', { xmlns: ns.EIDER_CLIENT }),
         replaces && xml('replace', { xmlns: ns.CORRECT, id: replaces }),
-        !isGroup && [xml('request', { xmlns: ns.RECEIPTS }), xml('markable', { xmlns: ns.MARKERS })],
+        !isGroup && [
+            xml('request', { xmlns: ns.RECEIPTS }),
+            xml('markable', { xmlns: ns.MARKERS }),
+        ],
         xml('active', { xmlns: ns.CHAT_STATES }),
         elements?.map((element) => fromPlain(element)),
     ];

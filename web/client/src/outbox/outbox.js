@@ -52,7 +52,8 @@ import { nextMessage, nextUpload } from './turns.js';
  */
 
 /** The key of the message at which an entry is shown. @param {Entry} entry */
-const shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: OWN, ids: { origin: id }, time });
+const shownAt = ({ id, time, changes }) =>
+    changes ?? keyOf({ author: OWN, ids: { origin: id }, time });
 
 /** Recipients would show an edit without its original as a new message, and a caption without its file. @param {Entry[]} all */
 function failOrphans(all) {
@@ -69,7 +70,9 @@ function failOrphans(all) {
 function entriesAt(entries, to, key) {
     const file = entries.find((entry) => !entry.changes && shownAt(entry) === key);
     const caption = file && entries.find(({ captionOf }) => captionOf === file.id);
-    return entries.filter((entry) => entry.to === to && [key, caption && shownAt(caption)].includes(shownAt(entry)));
+    return entries.filter(
+        (entry) => entry.to === to && [key, caption && shownAt(caption)].includes(shownAt(entry)),
+    );
 }
 
 export class Outbox {
@@ -106,20 +109,34 @@ export class Outbox {
         session.assertRunning();
         const isEncrypted = payloads[0].isEncrypted || session.cipher?.isEncrypted(to) || undefined;
         const isGroup = Boolean(groups.find(to));
-        const progress = { to, isGroup, isEncrypted, time: session.clock.now(), tab: this.#storage.tab };
+        const progress = {
+            to,
+            isGroup,
+            isEncrypted,
+            time: session.clock.now(),
+            tab: this.#storage.tab,
+        };
         /** @type {Entry[]} */
         const added = [];
         for (const { isCaption, ...payload } of payloads) {
-            const entry = { ...payload, ...progress, id: randomId(), captionOf: isCaption ? added.at(-1)?.id : undefined };
-            if (entry.reply?.isEncrypted && !isEncrypted) entry.reply = { ...entry.reply, text: '' };
+            const entry = {
+                ...payload,
+                ...progress,
+                id: randomId(),
+                captionOf: isCaption ? added.at(-1)?.id : undefined,
+            };
+            if (entry.reply?.isEncrypted && !isEncrypted)
+                entry.reply = { ...entry.reply, text: '' };
             // This throws if the app's elements are invalid.
             const { kind } = this.recordOf(entry);
             // No timeline would show such a message, or its failure.
-            if (!entry.changes && kind !== 'message') throw invalid('The elements need a namespace of your own.');
+            if (!entry.changes && kind !== 'message')
+                throw invalid('The elements need a namespace of your own.');
             added.push(entry);
         }
 
-        if (blob) await this.#storage.setFile(added[0].id, new Uint8Array(await blob.arrayBuffer()));
+        if (blob)
+            await this.#storage.setFile(added[0].id, new Uint8Array(await blob.arrayBuffer()));
         await this.entries.update((entries) => failOrphans([...entries, ...added]));
         return added.map((entry) => ({ key: shownAt(entry), id: entry.id }));
     }
@@ -134,12 +151,26 @@ export class Outbox {
         return new Promise((resolve, reject) => {
             const check = () => {
                 const entry = this.entries.get().find((one) => one.id === id);
-                const isEnding = session.isStopped || session.isLoggingOut || !this.#storage.device.get();
-                if (entry?.failure) reject(new ChatError(entry.failure.error.code, entry.failure.error.message));
-                else if (isEnding) reject(new ChatError('closed', 'The client was closed before the message was stored.'));
+                const isEnding =
+                    session.isStopped || session.isLoggingOut || !this.#storage.device.get();
+                if (entry?.failure)
+                    reject(new ChatError(entry.failure.error.code, entry.failure.error.message));
+                else if (isEnding)
+                    reject(
+                        new ChatError(
+                            'closed',
+                            'The client was closed before the message was stored.',
+                        ),
+                    );
                 // An entry that is on its way cannot be discarded.
                 else if (!entry && last?.attempt) resolve(undefined);
-                else if (!entry) reject(new ChatError('unconfirmed', 'The message was discarded, or another tab has sent it.'));
+                else if (!entry)
+                    reject(
+                        new ChatError(
+                            'unconfirmed',
+                            'The message was discarded, or another tab has sent it.',
+                        ),
+                    );
                 last = entry;
             };
             subscriptions.push(this.entries.subscribe(check), session.status.subscribe(check));
@@ -156,7 +187,12 @@ export class Outbox {
         let isChanged = false;
         await this.entries.update((entries) => {
             const changed = entries.map((stored) => {
-                if (stored.id !== entry.id || stored.failure || stored.attempt?.id !== entry.attempt?.id) return stored;
+                if (
+                    stored.id !== entry.id ||
+                    stored.failure ||
+                    stored.attempt?.id !== entry.attempt?.id
+                )
+                    return stored;
                 isChanged = true;
                 return { ...stored, ...changes };
             });
@@ -188,8 +224,15 @@ export class Outbox {
         await this.entries.update((entries) => {
             const captionOf = entries.find((entry) => shownAt(entry) === key)?.captionOf;
             const file = entries.find(({ id }) => id === captionOf);
-            const failed = entriesAt(entries, to, file ? shownAt(file) : key).filter((entry) => entry.failure);
-            const again = failed.map((entry) => ({ ...entry, failure: undefined, attempt: undefined, tab: this.#storage.tab }));
+            const failed = entriesAt(entries, to, file ? shownAt(file) : key).filter(
+                (entry) => entry.failure,
+            );
+            const again = failed.map((entry) => ({
+                ...entry,
+                failure: undefined,
+                attempt: undefined,
+                tab: this.#storage.tab,
+            }));
             return [...entries.filter((entry) => !failed.includes(entry)), ...again];
         });
     }
@@ -214,7 +257,10 @@ export class Outbox {
     /** @param {string} address @returns {MessageRecord[]} */
     records(address) {
         const entries = this.entries.get().filter((entry) => entry.to === address);
-        return entries.map((entry) => ({ ...this.recordOf(entry), unsent: entry.failure ?? { state: 'queued' } }));
+        return entries.map((entry) => ({
+            ...this.recordOf(entry),
+            unsent: entry.failure ?? { state: 'queued' },
+        }));
     }
 
     /** @param {Entry} entry @returns {MessageRecord} */
@@ -224,13 +270,19 @@ export class Outbox {
         const isGroup = entry.isGroup || Boolean(group);
         // The URL is a placeholder, without which a file would have no content.
         const lacksWebUrl = file && !isWebUrl(url);
-        const payload = readPayload(compose(lacksWebUrl ? { ...entry, url: 'https://localhost' } : entry, isGroup));
+        const payload = readPayload(
+            compose(lacksWebUrl ? { ...entry, url: 'https://localhost' } : entry, isGroup),
+        );
         if (lacksWebUrl && payload.kind === 'message') {
             const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
             payload.content.file = { ...infoOf(payload.content.file ?? file), ...location };
         }
         if (entry.isEncrypted && payload.kind === 'message') payload.content.encryption = {};
-        const author = { author: OWN, sender: this.#parts.session.account, nickname: group?.nickname };
+        const author = {
+            author: OWN,
+            sender: this.#parts.session.account,
+            nickname: group?.nickname,
+        };
         return { conversation: to, isGroup, ids: { id, origin: id }, time, ...author, ...payload };
     }
 
@@ -238,7 +290,9 @@ export class Outbox {
         for (const address of new Set(this.entries.get().map((entry) => entry.to))) {
             const senders =
                 this.#senders.get(address) ??
-                [nextMessage, nextUpload].map((next) => new Sender(this.#parts, this, address, next));
+                [nextMessage, nextUpload].map(
+                    (next) => new Sender(this.#parts, this, address, next),
+                );
             this.#senders.set(address, senders);
             for (const sender of senders) sender.wake();
         }

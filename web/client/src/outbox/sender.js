@@ -8,7 +8,14 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { stanzaFor } from '../cipher.js';
-import { ChatError, errorOf, ignoreRefusal, isPermanent, logUnexpected, reasonOf } from '../errors.js';
+import {
+    ChatError,
+    errorOf,
+    ignoreRefusal,
+    isPermanent,
+    logUnexpected,
+    reasonOf,
+} from '../errors.js';
 import { Archive } from '../messages/archive.js';
 import { OWN } from '../messages/record.js';
 import { randomId } from '../platform.js';
@@ -26,7 +33,14 @@ const ANCHOR_REUSE_MS = 60_000;
 /** An empty archive has no anchor, so nothing shows a deletion. Within this time, the server recognises a resend by itself. */
 const UNANCHORED_MS = 3_600_000;
 /** Errors that can be the entry's own fault, although they look temporary. They get a limited number of attempts. */
-const SUSPICIOUS = ['upload-failed', 'unexpected', 'not-well-formed', 'bad-format', 'invalid-xml', 'restricted-xml'];
+const SUSPICIOUS = [
+    'upload-failed',
+    'unexpected',
+    'not-well-formed',
+    'bad-format',
+    'invalid-xml',
+    'restricted-xml',
+];
 const SUSPICIOUS_ATTEMPTS = 5;
 /** After these errors, the recipient may have a message that the sender's archive lacks. */
 const AMBIGUOUS = ['resource-constraint', 'internal-server-error', 'timeout'];
@@ -79,19 +93,33 @@ export class Sender {
         if (entry.tab !== this.#parts.session.storage.tab) return this.#takeOver(connection, entry);
 
         if (this.#failures.id !== entry.id)
-            this.#failures = { id: entry.id, count: 0, suspicious: 0, hasRejoined: false, retryAt: 0 };
+            this.#failures = {
+                id: entry.id,
+                count: 0,
+                suspicious: 0,
+                hasRejoined: false,
+                retryAt: 0,
+            };
         const pause = this.#failures.retryAt - performance.now();
         if (pause > 0) return this.#job.schedule(pause);
 
         try {
-            if (entry.file && !entry.url) await upload(this.#parts.session, connection, this.#outbox, entry);
+            if (entry.file && !entry.url)
+                await upload(this.#parts.session, connection, this.#outbox, entry);
             else await this.#deliver(connection, entry);
         } catch (thrown) {
             logUnexpected(thrown);
-            const error = thrown instanceof ChatError ? thrown : new ChatError('unexpected', `${thrown}`, true);
-            const isExhausted = SUSPICIOUS.includes(error.code) && ++this.#failures.suspicious >= SUSPICIOUS_ATTEMPTS;
-            if (!error.isTemporary || isExhausted) return this.#fail(entry, entry.attempt ? 'unconfirmed' : 'failed', error);
-            if (error !== connection.error) this.#failures.retryAt = performance.now() + backoff(this.#failures.count++);
+            const error =
+                thrown instanceof ChatError
+                    ? thrown
+                    : new ChatError('unexpected', `${thrown}`, true);
+            const isExhausted =
+                SUSPICIOUS.includes(error.code) &&
+                ++this.#failures.suspicious >= SUSPICIOUS_ATTEMPTS;
+            if (!error.isTemporary || isExhausted)
+                return this.#fail(entry, entry.attempt ? 'unconfirmed' : 'failed', error);
+            if (error !== connection.error)
+                this.#failures.retryAt = performance.now() + backoff(this.#failures.count++);
             this.wake();
         }
     }
@@ -108,7 +136,8 @@ export class Sender {
 
         const { session } = this.#parts;
         // The other tab may still be uploading. The first one to finish sends the message.
-        if (entry.file && !entry.url) await upload(session, connection, this.#outbox, entry).catch(() => {});
+        if (entry.file && !entry.url)
+            await upload(session, connection, this.#outbox, entry).catch(() => {});
         if (entry.attempt) {
             await session.evict(entry.tab);
             // The server compares resends only in a session that starts after the lost one has ended.
@@ -130,14 +159,19 @@ export class Sender {
         const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
         await group?.ready(connection);
         const archive = new Archive(connection, groups, entry.to);
-        if (entry.attempt && (await this.#wasStored(connection, archive, entry, entry.attempt))) return;
+        if (entry.attempt && (await this.#wasStored(connection, archive, entry, entry.attempt)))
+            return;
 
         const stanza = await stanzaFor(session.cipher, connection, entry, Boolean(group));
-        const first = entry.attempt ?? { anchor: await this.#findAnchor(archive), time: Date.now() };
+        const first = entry.attempt ?? {
+            anchor: await this.#findAnchor(archive),
+            time: Date.now(),
+        };
         const attempt = { ...first, id: randomId() };
         if (connection.error) throw connection.error;
         const error = this.#refusalOfOriginal(entry);
-        if (error) return void (await this.#outbox.change(entry, { failure: { state: 'failed', error } }));
+        if (error)
+            return void (await this.#outbox.change(entry, { failure: { state: 'failed', error } }));
         if (!(await this.#outbox.change(entry, { attempt, tab: session.storage.tab }))) return;
         entry.attempt = attempt;
         this.#forgetErrors(entry);
@@ -169,7 +203,8 @@ export class Sender {
 
     /** @param {Archive} archive */
     async #findAnchor(archive) {
-        if (this.#anchor && this.#parts.session.clock.now() - this.#anchor.time < ANCHOR_REUSE_MS) return this.#anchor.id;
+        if (this.#anchor && this.#parts.session.clock.now() - this.#anchor.time < ANCHOR_REUSE_MS)
+            return this.#anchor.id;
         return (await archive.page({ before: '', max: 1 }).catch(ignoreRefusal))?.rows[0]?.id;
     }
 
@@ -187,11 +222,20 @@ export class Sender {
             return true;
         }
         const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
-        if (!isReadable || !isComplete || !(await archive.isKept(this.#parts.contacts.has(entry.to)))) throw unconfirmed();
+        if (
+            !isReadable ||
+            !isComplete ||
+            !(await archive.isKept(this.#parts.contacts.has(entry.to)))
+        )
+            throw unconfirmed();
 
         // A cluster may have stored only the recipient's copy. A group has only one.
-        const resend = xml('resend', { xmlns: ns.EIDER_RESEND, since: new Date(anchorTime ?? 0).toISOString() });
-        if (!this.#parts.groups.find(entry.to)) await connection.request('set', resend).catch(ignoreRefusal);
+        const resend = xml('resend', {
+            xmlns: ns.EIDER_RESEND,
+            since: new Date(anchorTime ?? 0).toISOString(),
+        });
+        if (!this.#parts.groups.find(entry.to))
+            await connection.request('set', resend).catch(ignoreRefusal);
         return false;
     }
 
@@ -213,7 +257,12 @@ export class Sender {
                     seen.refusal = errorOf(stanza.getChild('error'));
             }),
             this.#parts.feed.arrived.on(({ record }) => {
-                if (record.author === OWN && record.ids.origin === entry.id && record.kind !== 'error') seen.echo = record;
+                if (
+                    record.author === OWN &&
+                    record.ids.origin === entry.id &&
+                    record.kind !== 'error'
+                )
+                    seen.echo = record;
             }),
         ];
         try {
@@ -226,10 +275,16 @@ export class Sender {
             }
             await this.#parts.feed.decrypted(entry.to);
             // The query also waits for a remote group, whose echo or refusal comes after the acknowledgement.
-            const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
+            const { record } =
+                seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
             if (seen.refusal && !seen.echo) return seen.refusal;
             if (group && !record && !seen.echo) throw unconfirmed();
-            await this.#finish(connection, entry, record ?? seen.echo ?? this.#outbox.recordOf(entry), Boolean(seen.echo));
+            await this.#finish(
+                connection,
+                entry,
+                record ?? seen.echo ?? this.#outbox.recordOf(entry),
+                Boolean(seen.echo),
+            );
         } finally {
             for (const unsubscribe of subscriptions) unsubscribe();
         }
@@ -267,10 +322,19 @@ export class Sender {
 async function lookUp(archive, { id, attempt }) {
     // In a group, the user's nickname and occupant id may have changed. Others can know the id only if the message has arrived.
     /** @param {import('../messages/archive.js').Row} row */
-    const isEntry = ({ record }) => (record?.isGroup || record?.author === OWN) && (record.ids.origin ?? record.ids.id) === id;
-    const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(ignoreRefusal);
+    const isEntry = ({ record }) =>
+        (record?.isGroup || record?.author === OWN) && (record.ids.origin ?? record.ids.id) === id;
+    const result = await archive
+        .backTo((row) => isEntry(row) || row.id === attempt?.anchor)
+        .catch(ignoreRefusal);
     const anchorTime = result?.isFound ? result.rows[0].record?.time : undefined;
-    return { record: result?.rows.find(isEntry)?.record, hasAnchor: result?.isFound, anchorTime, isReadable: Boolean(result) };
+    return {
+        record: result?.rows.find(isEntry)?.record,
+        hasAnchor: result?.isFound,
+        anchorTime,
+        isReadable: Boolean(result),
+    };
 }
 
-const unconfirmed = () => new ChatError('unconfirmed', 'The archive cannot tell whether the message has arrived.');
+const unconfirmed = () =>
+    new ChatError('unconfirmed', 'The archive cannot tell whether the message has arrived.');

@@ -18,7 +18,9 @@ export function nextMessage(entries) {
     // Files keep their order, and nothing arrives before the message that it names.
     const named = [next.replaces, next.retracts, next.reactions?.id, next.reply?.id];
     const isNewFile = next.file && !next.replaces;
-    return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id)) ? undefined : next;
+    return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id))
+        ? undefined
+        : next;
 }
 
 /** @param {Entry[]} entries */

@@ -52,8 +52,12 @@ export async function upload(session, connection, outbox, entry) {
     }
     beat();
     try {
-        const body = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry));
-        const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
+        const body = await (entry.isForwarded
+            ? copyOf(session, connection, entry)
+            : bodyOf(session, entry));
+        const uploaded = body
+            ? await transfer(session, connection, outbox, entry, body, beat)
+            : { url: entry.uri };
         await outbox.change(entry, uploaded);
     } finally {
         cancelBeat();
@@ -70,23 +74,31 @@ export async function upload(session, connection, outbox, entry) {
  */
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
     if (sizeOf(plain) === 0) throw new ChatError('upload-failed', 'The file is empty.');
-    if (!session.services?.uploads) throw new ChatError('unsupported', 'The server does not accept files.');
+    if (!session.services?.uploads)
+        throw new ChatError('unsupported', 'The server does not accept files.');
     const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
     const body = encrypted?.body ?? plain;
     const size = sizeOf(body);
     const type = (!encrypted && entry.file?.type) || 'application/octet-stream';
     const request = xml('request', {
-        'xmlns': ns.UPLOAD,
-        'filename': (encrypted ?? entry.file)?.name,
-        'size': size,
+        xmlns: ns.UPLOAD,
+        filename: (encrypted ?? entry.file)?.name,
+        size: size,
         'content-type': type,
     });
-    const slot = await connection.request('get', request, session.services.uploads).catch((error) => {
-        // An exhausted quota is temporary too, but must not hold up the conversation for a day.
-        throw error.isTemporary && !connection.error ? new ChatError('upload-failed', error.message, true) : error;
-    });
+    const slot = await connection
+        .request('get', request, session.services.uploads)
+        .catch((error) => {
+            // An exhausted quota is temporary too, but must not hold up the conversation for a day.
+            throw error.isTemporary && !connection.error
+                ? new ChatError('upload-failed', error.message, true)
+                : error;
+        });
     const put = slot?.getChild('put');
-    const headers = (put?.getChildren('header') ?? []).map((header) => [header.attrs.name?.toLowerCase() ?? '', header.text()]);
+    const headers = (put?.getChildren('header') ?? []).map((header) => [
+        header.attrs.name?.toLowerCase() ?? '',
+        header.text(),
+    ]);
     const url = put?.attrs.url ?? '';
 
     const controller = new AbortController();
@@ -95,7 +107,9 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
     const subscriptions = [
         () => cancelDeadline(),
         connection.ended.on(abort),
-        outbox.entries.subscribe((entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort()),
+        outbox.entries.subscribe(
+            (entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort(),
+        ),
     ];
     const status = await (typeof XMLHttpRequest === 'function' ? putInBrowser : putWithFetch)({
         url: session.options.rewriteUploadUrl?.(url) ?? url,
@@ -114,12 +128,17 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
     outbox.uploads.delete(entry.id);
 
     const link = slot?.getChild('get')?.attrs.url;
-    const location = encrypted && link ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
+    const location =
+        encrypted && link ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
     const uploaded = { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
     if (status >= 200 && status < 300) return uploaded;
     throw (
         connection.error ??
-        new ChatError('upload-failed', `The upload has failed${status ? ` with status ${status}` : ''}.`, true)
+        new ChatError(
+            'upload-failed',
+            `The upload has failed${status ? ` with status ${status}` : ''}.`,
+            true,
+        )
     );
 }
 
@@ -132,7 +151,9 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
 export async function deleteFiles({ services }, connection, urls) {
     for (const link of services?.uploads ? urls : []) {
         const url = webUrlOf(link);
-        await connection.request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads).catch(logUnexpected);
+        await connection
+            .request('set', xml('delete', { xmlns: ns.EIDER_UPLOAD, url }), services?.uploads)
+            .catch(logUnexpected);
     }
 }
 
@@ -153,16 +174,22 @@ async function download({ options, services, account }, connection, uri) {
     /** @param {string} url */
     const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
     const host = hostOf(uri);
-    if (!host || ![domainOf(account), services?.uploads, hostOf(options.url)].includes(host)) return undefined;
+    if (!host || ![domainOf(account), services?.uploads, hostOf(options.url)].includes(host))
+        return undefined;
 
     const controller = new AbortController();
     const abort = () => controller.abort();
     const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
     try {
-        const response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, { credentials: 'omit', signal: controller.signal });
-        if ([404, 410].includes(response.status)) throw new ChatError('upload-failed', 'The file has been deleted.');
+        const response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
+            credentials: 'omit',
+            signal: controller.signal,
+        });
+        if ([404, 410].includes(response.status))
+            throw new ChatError('upload-failed', 'The file has been deleted.');
         const size = Number(response.headers.get('content-length'));
-        const fits = size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
+        const fits =
+            size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
         return response.ok && fits ? await response.blob() : undefined;
     } catch (error) {
         if (connection.error || error instanceof ChatError) throw connection.error ?? error;

@@ -17,7 +17,10 @@ export function peopleActions(parts) {
     const finder = new Finder(parts);
     /** @param {string} action @param {string} address @param {import('../../vendor/xmpp.js').Child} [report] */
     async function changeBlock(action, address, report) {
-        await session.request('set', xml(action, { xmlns: ns.BLOCKING }, xml('item', { jid: normalise(address) }, report)));
+        await session.request(
+            'set',
+            xml(action, { xmlns: ns.BLOCKING }, xml('item', { jid: normalise(address) }, report)),
+        );
     }
     return {
         contacts: contacts.list,
@@ -27,18 +30,40 @@ export function peopleActions(parts) {
         remove: async (address) => remove(parts, normalise(address)),
         block: (address) => changeBlock('block', address),
         unblock: (address) => changeBlock('unblock', address),
-        report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
+        report(
+            { conversation, nickname, ids, text, file, encryption },
+            reason,
+            { includesText } = {},
+        ) {
             const by = nickname ? conversation : session.account;
-            const evidence = ids.stanza && xml('stanza-id', { xmlns: ns.STANZA_ID, by, id: ids.stanza });
-            const body = includesText && encryption && [text, file?.url].filter(Boolean).join('\n').slice(0, REPORTED_CHARACTERS);
-            const decrypted = body && xml('decrypted', { xmlns: ns.EIDER_REPORT, id: ids.stanza }, body);
-            const report = xml('report', { xmlns: ns.REPORTING, reason: `urn:xmpp:reporting:${reason}` }, evidence, decrypted);
-            return changeBlock('block', nickname ? `${conversation}/${nickname}` : conversation, report);
+            const evidence =
+                ids.stanza && xml('stanza-id', { xmlns: ns.STANZA_ID, by, id: ids.stanza });
+            const body =
+                includesText &&
+                encryption &&
+                [text, file?.url].filter(Boolean).join('\n').slice(0, REPORTED_CHARACTERS);
+            const decrypted =
+                body && xml('decrypted', { xmlns: ns.EIDER_REPORT, id: ids.stanza }, body);
+            const report = xml(
+                'report',
+                { xmlns: ns.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
+                evidence,
+                decrypted,
+            );
+            return changeBlock(
+                'block',
+                nickname ? `${conversation}/${nickname}` : conversation,
+                report,
+            );
         },
         find: (words) => finder.find(words),
         async names(addresses) {
             await names.load(addresses);
-            return new Map(addresses.filter((address) => names.of(address)).map((address) => [address, names.of(address) ?? '']));
+            return new Map(
+                addresses
+                    .filter((address) => names.of(address))
+                    .map((address) => [address, names.of(address) ?? '']),
+            );
         },
         onProfile: profiles.changed.on,
         profile: async (address) => profiles.get(normalise(address)),
@@ -48,7 +73,8 @@ export function peopleActions(parts) {
             session.sendPresence();
         },
         mayInvite: () => mayInvite(session),
-        invitationLink: async ({ group } = {}) => invitationLink(session, group && normalise(group)),
+        invitationLink: async ({ group } = {}) =>
+            invitationLink(session, group && normalise(group)),
     };
 }
 
@@ -59,7 +85,8 @@ async function add({ session, contacts }, jid, name) {
     const item = xml('item', { jid, name: name ?? known?.attrs.name }, known?.getChildren('group'));
     await connection.request('set', xml('query', { xmlns: ns.ROSTER }, item));
     // Without a request from the other side, "subscribed" approves it in advance (RFC 6121 §3.4).
-    for (const type of ['subscribed', 'subscribe']) connection.send(xml('presence', { to: jid, type }));
+    for (const type of ['subscribed', 'subscribe'])
+        connection.send(xml('presence', { to: jid, type }));
     await connection.acknowledged();
 }
 
@@ -67,7 +94,10 @@ async function add({ session, contacts }, jid, name) {
 async function remove({ session, contacts }, jid) {
     const connection = await session.connected();
     if (contacts.has(jid)) {
-        await connection.request('set', xml('query', { xmlns: ns.ROSTER }, xml('item', { jid, subscription: 'remove' })));
+        await connection.request(
+            'set',
+            xml('query', { xmlns: ns.ROSTER }, xml('item', { jid, subscription: 'remove' })),
+        );
     }
     connection.send(xml('presence', { to: jid, type: 'unsubscribed' }));
     await connection.acknowledged();

@@ -13,7 +13,8 @@ import * as ns from '../protocol/ns.js';
 const PRESENCES = /** @type {const} */ (['busy', 'online', 'away']);
 
 /** @param {Element | undefined} list */
-const addressesIn = (list) => list?.getChildren('item').flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
+const addressesIn = (list) =>
+    list?.getChildren('item').flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 
 export class Contacts {
     list = new Value(/** @type {Contact[]} */ ([]));
@@ -31,8 +32,8 @@ export class Contacts {
     constructor(session) {
         session.loaders.push(async (connection) => {
             const [roster, blocked] = await Promise.all(
-                [xml('query', { xmlns: ns.ROSTER }), xml('blocklist', { xmlns: ns.BLOCKING })].map((query) =>
-                    session.cache.get(connection, query).catch(ignoreRefusal),
+                [xml('query', { xmlns: ns.ROSTER }), xml('blocklist', { xmlns: ns.BLOCKING })].map(
+                    (query) => session.cache.get(connection, query).catch(ignoreRefusal),
                 ),
             );
             const before = [...this.items.keys()];
@@ -44,8 +45,10 @@ export class Contacts {
             this.renamed.emit(before.filter((address) => !this.has(address)));
         });
         session.stanzas.on((stanza) => {
-            if (stanza.is('presence') && !stanza.getChild('x', ns.MUC_USER)) this.#receivePresence(stanza);
-            if (stanza.is('iq') && stanza.attrs.type === 'set' && session.isFromAccount(stanza)) this.#receivePush(stanza);
+            if (stanza.is('presence') && !stanza.getChild('x', ns.MUC_USER))
+                this.#receivePresence(stanza);
+            if (stanza.is('iq') && stanza.attrs.type === 'set' && session.isFromAccount(stanza))
+                this.#receivePush(stanza);
         });
     }
 
@@ -90,7 +93,8 @@ export class Contacts {
     #receivePresence(stanza) {
         const { from = '', type } = stanza.attrs;
         const address = bare(from);
-        if (type === 'subscribe') this.requests.set([...new Set([...this.requests.get(), address])]);
+        if (type === 'subscribe')
+            this.requests.set([...new Set([...this.requests.get(), address])]);
         if (type === 'unsubscribe') this.removeRequest(address);
         if (type && type !== 'unavailable') return;
 

@@ -21,7 +21,8 @@ export class Finder {
     /** @param {import('../chat.js').Parts} parts */
     constructor(parts) {
         this.#parts = parts;
-        for (const { on } of [parts.groups.changed, parts.groups.membersChanged]) on(() => (this.#members = undefined));
+        for (const { on } of [parts.groups.changed, parts.groups.membersChanged])
+            on(() => (this.#members = undefined));
     }
 
     /** @param {string} text */
@@ -29,10 +30,16 @@ export class Finder {
         const { session, contacts, names } = this.#parts;
         const words = text.toLowerCase().split(/\s+/).filter(Boolean);
         const connection = await session.connected();
-        if (this.#members?.connection !== connection || Date.now() - this.#members.time > MEMBERS_CACHE_MS) {
+        if (
+            this.#members?.connection !== connection ||
+            Date.now() - this.#members.time > MEMBERS_CACHE_MS
+        ) {
             this.#members = { connection, time: Date.now(), all: this.#readMembers(connection) };
         }
-        const [listed, members] = await Promise.all([searchHost(connection, words), this.#members.all]);
+        const [listed, members] = await Promise.all([
+            searchHost(connection, words),
+            this.#members.all,
+        ]);
 
         /** @type {{address?: string, name?: string, nickname?: string}[]} */
         const candidates = [...contacts.list.get(), ...listed, ...members];
@@ -67,14 +74,22 @@ export class Finder {
 async function searchHost(connection, words) {
     const host = domainOf(connection.account);
     // The fields of one request must all match, and a word may belong to any of them.
-    const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => xml(field, {}, word)));
+    const fields = words
+        .slice(0, 2)
+        .flatMap((word) => SEARCH_FIELDS.map((field) => xml(field, {}, word)));
     const results = await Promise.all(
-        fields.map((field) => connection.request('set', xml('query', { xmlns: ns.SEARCH }, field), host).catch(ignoreRefusal)),
+        fields.map((field) =>
+            connection
+                .request('set', xml('query', { xmlns: ns.SEARCH }, field), host)
+                .catch(ignoreRefusal),
+        ),
     );
 
     const items = results.flatMap((result) => result?.getChildren('item') ?? []);
     return items.map((item) => {
-        const [first, last, nickname] = SEARCH_FIELDS.map((field) => item.getChildText(field) ?? '');
+        const [first, last, nickname] = SEARCH_FIELDS.map(
+            (field) => item.getChildText(field) ?? '',
+        );
         return { address: item.attrs.jid, name: `${first} ${last}`.trim(), nickname };
     });
 }

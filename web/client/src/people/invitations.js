@@ -14,7 +14,9 @@ const INVITE_TO_ROOM = 'urn:eider:invite#room';
 /** @param {Session} session */
 export async function mayInvite(session) {
     const query = xml('query', { xmlns: ns.DISCO_ITEMS, node: ns.COMMANDS });
-    const commands = await session.request('get', query, domainOf(session.account)).catch(ignoreRefusal);
+    const commands = await session
+        .request('get', query, domainOf(session.account))
+        .catch(ignoreRefusal);
     return Boolean(commands?.getChildren('item').some(({ attrs }) => attrs.node === INVITE));
 }
 
@@ -24,11 +26,19 @@ export async function invitationLink(session, room) {
     const command = { xmlns: ns.COMMANDS, node: room ? INVITE_TO_ROOM : INVITE, action: 'execute' };
     let result = await session.request('set', xml('command', { ...command }), host);
     if (room) {
-        const answer = xml('command', { ...command, sessionid: result?.attrs.sessionid }, form({ room }));
+        const answer = xml(
+            'command',
+            { ...command, sessionid: result?.attrs.sessionid },
+            form({ room }),
+        );
         result = await session.request('set', answer, host);
     }
 
     const link = fieldOf(result, 'landing-url');
-    if (!link) throw new ChatError('not-allowed', result?.getChildText('note') ?? 'The server has created no link.');
+    if (!link)
+        throw new ChatError(
+            'not-allowed',
+            result?.getChildText('note') ?? 'The server has created no link.',
+        );
     return link;
 }

@@ -44,19 +44,28 @@ export class Names {
 
     /** @param {string} address */
     #isMissing(address) {
-        if (!address || address !== bare(address) || this.#contacts.items.get(address)?.attrs.name) return false;
+        if (!address || address !== bare(address) || this.#contacts.items.get(address)?.attrs.name)
+            return false;
         const cached = this.#cache.get(address);
-        return !cached || (Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection));
+        return (
+            !cached || (Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection))
+        );
     }
 
     /** @param {string[]} addresses */
     async #request(addresses) {
         const items = addresses.map((jid) => xml('item', { jid }));
-        const result = await this.#session.request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items)).catch(ignoreRefusal);
-        const names = new Map(result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs.name]));
+        const result = await this.#session
+            .request('get', xml('names', { xmlns: ns.EIDER_NAMES }, items))
+            .catch(ignoreRefusal);
+        const names = new Map(
+            result?.getChildren('item').map(({ attrs }) => [attrs.jid, attrs.name]),
+        );
         for (const address of addresses) {
             // Another server can take long to answer, and must not learn that the user looks at a stranger.
-            const asksRemote = this.#contacts.has(address) && domainOf(address) !== domainOf(this.#session.account);
+            const asksRemote =
+                this.#contacts.has(address) &&
+                domainOf(address) !== domainOf(this.#session.account);
             const known = asksRemote ? this.#cache.get(address)?.name : undefined;
             this.#cache.set(address, { name: names.get(address) ?? known, time: Date.now() });
             if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(logUnexpected);

@@ -39,7 +39,8 @@ export class Profiles {
         const { from = '', type } = stanza.attrs;
         const address = bare(from);
         const fromGroup = stanza.getChild('x', ns.MUC_USER);
-        if (type === 'groupchat' && from === address && fromGroup?.getChild('status')) this.changed.emit(address);
+        if (type === 'groupchat' && from === address && fromGroup?.getChild('status'))
+            this.changed.emit(address);
 
         const hash = stanza.getChild('x', ns.VCARD_UPDATE)?.getChild('photo')?.text();
         if (fromGroup || hash === undefined || hash === (this.#hashes.get(address) ?? '')) return;
@@ -50,9 +51,14 @@ export class Profiles {
     /** @param {string} address */
     get(address) {
         const cached = this.#cache.get(address);
-        if (cached && (Date.now() - cached.time < CACHE_MS || !this.#session.connection)) return cached.profile;
+        if (cached && (Date.now() - cached.time < CACHE_MS || !this.#session.connection))
+            return cached.profile;
         const profile = this.#card(address).then(async (card) => ({
-            name: card?.getChildText('FN') || (await this.nickname(address)) || card?.getChildText('NICKNAME') || undefined,
+            name:
+                card?.getChildText('FN') ||
+                (await this.nickname(address)) ||
+                card?.getChildText('NICKNAME') ||
+                undefined,
             picture: readPicture(card?.getChild('PHOTO')),
         }));
         this.#cache.set(address, { profile, time: Date.now() });
@@ -63,7 +69,9 @@ export class Profiles {
     /** @param {string} address */
     async nickname(address) {
         if (domainOf(address) === this.#session.services?.rooms) return undefined;
-        const items = await itemsOf(this.#session.request('get', pubsub(xml('items', { node: ns.NICKNAME })), address));
+        const items = await itemsOf(
+            this.#session.request('get', pubsub(xml('items', { node: ns.NICKNAME })), address),
+        );
         return items.at(-1)?.getChildText('nick')?.trim().slice(0, NAME_CHARACTERS) || undefined;
     }
 
@@ -75,21 +83,28 @@ export class Profiles {
     async change(address, { name, picture }) {
         const changed = name === undefined ? [] : [xml('FN', {}, name)];
         if (picture) {
-            if (!PICTURE_TYPE.test(picture.type)) throw invalid('A picture must be PNG, JPEG, GIF or WebP.');
+            if (!PICTURE_TYPE.test(picture.type))
+                throw invalid('A picture must be PNG, JPEG, GIF or WebP.');
             const data = btoa(binary(new Uint8Array(await picture.arrayBuffer())));
             changed.push(xml('PHOTO', {}, xml('TYPE', {}, picture.type), xml('BINVAL', {}, data)));
         }
         const kept = (await this.#card(address))
             ?.getChildElements()
             .filter((old) => !changed.some((field) => old.is(field.name)));
-        await this.#session.request('set', xml('vCard', { xmlns: ns.VCARD }, kept, changed), address);
+        await this.#session.request(
+            'set',
+            xml('vCard', { xmlns: ns.VCARD }, kept, changed),
+            address,
+        );
         this.changed.emit(address);
     }
 
     /** @param {string} address */
     async #card(address) {
         const connection = await this.#session.connected();
-        return connection.request('get', xml('vCard', { xmlns: ns.VCARD }), address).catch(ignoreRefusal);
+        return connection
+            .request('get', xml('vCard', { xmlns: ns.VCARD }), address)
+            .catch(ignoreRefusal);
     }
 }
 

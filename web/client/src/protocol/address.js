@@ -16,6 +16,10 @@ export const resourceOf = (address) => address.slice(bare(address).length + 1) |
 
 /** Converts an address from the app to the form in which the server sends it back. @param {string} address */
 export function normalise(address) {
-    if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address)) throw invalid(`"${address}" is not an address.`);
-    return bare(address).normalize('NFKC').toLowerCase().replace(/\.$/, '') + address.slice(bare(address).length);
+    if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address))
+        throw invalid(`"${address}" is not an address.`);
+    return (
+        bare(address).normalize('NFKC').toLowerCase().replace(/\.$/, '') +
+        address.slice(bare(address).length)
+    );
 }

@@ -47,7 +47,8 @@ export class Connection {
     constructor({ url, address, WebSocket: Socket = WebSocket }) {
         this.account = address;
         this.#socket = /** @type {WebSocket} */ (new Socket(url, 'xmpp'));
-        this.#socket.onopen = () => this.send(xml('open', { xmlns: ns.FRAMING, to: domainOf(address), version: '1.0' }));
+        this.#socket.onopen = () =>
+            this.send(xml('open', { xmlns: ns.FRAMING, to: domainOf(address), version: '1.0' }));
         this.#socket.onmessage = ({ data }) => this.#receive(String(data));
         this.#socket.onclose = this.#socket.onerror = () => this.drop();
         this.#watch();
@@ -59,12 +60,16 @@ export class Connection {
         element.attrs.xmlns ??= ns.CLIENT;
         const text = serialise(element);
         const bytes = utf8(text).length;
-        if (bytes > this.stanzaBytesMax) throw new ChatError('too-large', `The server accepts ${this.stanzaBytesMax} bytes.`);
+        if (bytes > this.stanzaBytesMax)
+            throw new ChatError('too-large', `The server accepts ${this.stanzaBytesMax} bytes.`);
         this.#socket.send(text);
         if (!STANZAS.includes(element.name)) return;
 
         this.#counts.sent++;
-        this.#transmittingUntil = Math.max(this.#transmittingUntil, performance.now() + bytes / SLOWEST_BYTES_PER_MS);
+        this.#transmittingUntil = Math.max(
+            this.#transmittingUntil,
+            performance.now() + bytes / SLOWEST_BYTES_PER_MS,
+        );
         queueMicrotask(() => this.probe());
     }
 
@@ -106,7 +111,10 @@ export class Connection {
         this.send(xml('iq', { type, to, id }, payload));
         // Only the addressee and the servers on the way know the id.
         const answer = await this.next(
-            ({ name, attrs }) => name === 'iq' && attrs.id === id && (attrs.type === 'result' || attrs.type === 'error'),
+            ({ name, attrs }) =>
+                name === 'iq' &&
+                attrs.id === id &&
+                (attrs.type === 'result' || attrs.type === 'error'),
         );
         if (answer.attrs.type === 'error') throw errorOf(answer.getChild('error'));
         return answer.getChildElements()[0];
@@ -121,7 +129,9 @@ export class Connection {
             stops.push(
                 this.received.on((element) => isWanted(element) && resolve(element)),
                 this.ended.on(reject),
-                this.after(timeoutMs, () => reject(new ChatError('timeout', 'The request got no answer.', true))),
+                this.after(timeoutMs, () =>
+                    reject(new ChatError('timeout', 'The request got no answer.', true)),
+                ),
             );
         }).finally(() => stops.forEach((stop) => stop()));
     }

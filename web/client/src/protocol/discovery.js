@@ -40,10 +40,15 @@ export function answerTo(request, account, features = OWN_FEATURES) {
     const { id, from } = request.attrs;
     const query = request.getChild('query', ns.DISCO_INFO);
     const namespace = request.getChildElements()[0]?.getNS();
-    const isPush = (from ?? account) === account && (namespace === ns.ROSTER || namespace === ns.BLOCKING);
+    const isPush =
+        (from ?? account) === account && (namespace === ns.ROSTER || namespace === ns.BLOCKING);
     if (!query && !isPush && namespace !== ns.PING) {
         const condition = xml('service-unavailable', { xmlns: ns.STANZA_ERRORS });
-        return xml('iq', { type: 'error', id, to: from }, xml('error', { type: 'cancel' }, condition));
+        return xml(
+            'iq',
+            { type: 'error', id, to: from },
+            xml('error', { type: 'cancel' }, condition),
+        );
     }
     const info =
         query &&
@@ -74,7 +79,10 @@ export async function describe(connection, address) {
 export async function findServices(connection) {
     const host = domainOf(connection.account);
     const items = await connection.request('get', xml('query', { xmlns: ns.DISCO_ITEMS }), host);
-    const addresses = items?.getChildren('item').flatMap(({ attrs }) => (attrs.jid?.endsWith(`.${host}`) ? attrs.jid : [])) ?? [];
+    const addresses =
+        items
+            ?.getChildren('item')
+            .flatMap(({ attrs }) => (attrs.jid?.endsWith(`.${host}`) ? attrs.jid : [])) ?? [];
     const services = await Promise.all(
         addresses.map((address) =>
             describe(connection, address).catch((error) => {
@@ -83,9 +91,16 @@ export async function findServices(connection) {
             }),
         ),
     );
-    const own = services.filter((service) => !service?.kinds.some((kind) => kind.startsWith('gateway/')));
+    const own = services.filter(
+        (service) => !service?.kinds.some((kind) => kind.startsWith('gateway/')),
+    );
     /** @param {string} kind */
     const find = (kind) => own.find((service) => service?.kinds.includes(kind));
     const { address: uploads, fileBytesMax } = find('store/file') ?? {};
-    return { rooms: find('conference/text')?.address, uploads, pubsub: find('pubsub/service')?.address, fileBytesMax };
+    return {
+        rooms: find('conference/text')?.address,
+        uploads,
+        pubsub: find('pubsub/service')?.address,
+        fileBytesMax,
+    };
 }

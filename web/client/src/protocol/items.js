@@ -28,7 +28,9 @@ export async function itemsOf(request) {
 
 /** @param {Connection} connection @param {string} node @param {string} id */
 export async function readPrivate(connection, node, id) {
-    const items = await itemsOf(connection.request('get', pubsub(xml('items', { node }, xml('item', { id })))));
+    const items = await itemsOf(
+        connection.request('get', pubsub(xml('items', { node }, xml('item', { id })))),
+    );
     return items.find(({ attrs }) => attrs.id === id);
 }
 
@@ -40,11 +42,14 @@ export async function readPrivate(connection, node, id) {
  */
 export async function publishPrivate(connection, node, item) {
     const options = form({
-        'FORM_TYPE': `${ns.PUBSUB}#publish-options`,
+        FORM_TYPE: `${ns.PUBSUB}#publish-options`,
         'pubsub#persist_items': 'true',
         'pubsub#max_items': 'max',
         'pubsub#send_last_published_item': 'never',
         'pubsub#access_model': 'whitelist',
     });
-    await connection.request('set', pubsub(xml('publish', { node }, item), xml('publish-options', {}, options)));
+    await connection.request(
+        'set',
+        pubsub(xml('publish', { node }, item), xml('publish-options', {}, options)),
+    );
 }

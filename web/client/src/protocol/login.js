@@ -40,8 +40,15 @@ export class Login {
      * @param {number} tab
      */
     async bind(connection, tab) {
-        const offer = (await connection.next((element) => element.is('features'))).getChild('authentication', ns.SASL);
-        if (!offer) throw new ChatError('unsupported', 'The server does not offer SASL2. Turn on login.sasl2.');
+        const offer = (await connection.next((element) => element.is('features'))).getChild(
+            'authentication',
+            ns.SASL,
+        );
+        if (!offer)
+            throw new ChatError(
+                'unsupported',
+                'The server does not offer SASL2. Turn on login.sasl2.',
+            );
 
         const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
         const enable = [ns.CARBONS, ns.SM].map((xmlns) => xml('enable', { xmlns }));
@@ -49,21 +56,33 @@ export class Login {
         const offersTokens = Boolean(offer.getChild('inline')?.getChild('fast', ns.FAST));
         const features = connection.next((element) => element.is('features'));
         features.catch(() => {});
-        let success = typeof this.#password === 'string' ? undefined : await this.#withTokens(connection, bind);
+        let success =
+            typeof this.#password === 'string'
+                ? undefined
+                : await this.#withTokens(connection, bind);
         success ??= await this.#withPassword(connection, bind, offersTokens);
 
         const token = success.getChild('token', ns.FAST)?.attrs.token;
         if (token) {
             await this.#changeTokens((tokens) => [token, ...tokens].slice(0, TOKENS_KEPT));
             // With the password, a revoked device would log in again.
-            if (typeof this.#password === 'string' && this.#unanswered === 0) this.#password = undefined;
+            if (typeof this.#password === 'string' && this.#unanswered === 0)
+                this.#password = undefined;
         }
 
         const bound = success.getChild('bound', ns.BIND);
-        if (!bound) throw new ChatError('resource-constraint', 'The server cannot start a session now.', true);
-        if (!bound.getChild('enabled', ns.SM)) throw new ChatError('unsupported', 'The server has no stream management.');
-        connection.stanzaBytesMax = Number((await features).getChild('limits')?.getChildText('max-bytes')) || Infinity;
-        connection.fullAddress = success.getChildText('authorization-identifier') ?? connection.account;
+        if (!bound)
+            throw new ChatError(
+                'resource-constraint',
+                'The server cannot start a session now.',
+                true,
+            );
+        if (!bound.getChild('enabled', ns.SM))
+            throw new ChatError('unsupported', 'The server has no stream management.');
+        connection.stanzaBytesMax =
+            Number((await features).getChild('limits')?.getChildText('max-bytes')) || Infinity;
+        connection.fullAddress =
+            success.getChildText('authorization-identifier') ?? connection.account;
     }
 
     /** @param {Connection} connection */
@@ -86,9 +105,13 @@ export class Login {
             const proofOf = (side) => binary(hmac(sha256, utf8(token), utf8(side)));
             const response = `${binary(utf8(userOf(connection.account)))}\0${proofOf('Initiator')}`;
             const fast = xml('fast', { xmlns: ns.FAST, invalidate });
-            const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [bind, fast]);
+            const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
+                bind,
+                fast,
+            ]);
             if (answer.is('success')) {
-                if (atob(answer.getChildText('additional-data') ?? '') === proofOf('Responder')) return answer;
+                if (atob(answer.getChildText('additional-data') ?? '') === proofOf('Responder'))
+                    return answer;
                 throw offline('The server does not know the device token that it has accepted.');
             }
 
@@ -105,14 +128,22 @@ export class Login {
      */
     async #withPassword(connection, bind, offersTokens) {
         const source = this.#password;
-        if (source === undefined) throw new ChatError('credentials-expired', 'This device is not logged in.');
-        const password = typeof source === 'string' ? source : await Promise.race([source(), connection.next(() => false)]);
+        if (source === undefined)
+            throw new ChatError('credentials-expired', 'This device is not logged in.');
+        const password =
+            typeof source === 'string'
+                ? source
+                : await Promise.race([source(), connection.next(() => false)]);
         const response = binary(utf8(`\0${userOf(connection.account)}\0${password}`));
         const wantsToken = offersTokens && typeof source === 'string';
-        const request = wantsToken && xml('request-token', { xmlns: ns.FAST, mechanism: TOKEN_MECHANISM });
+        const request =
+            wantsToken && xml('request-token', { xmlns: ns.FAST, mechanism: TOKEN_MECHANISM });
 
         this.#unanswered++;
-        const answer = await this.#authenticate(connection, 'PLAIN', response, [bind, request]).catch((error) => {
+        const answer = await this.#authenticate(connection, 'PLAIN', response, [
+            bind,
+            request,
+        ]).catch((error) => {
             const isStreamError = error.code !== 'offline' && error.code !== 'timeout';
             if (isStreamError) this.#unanswered--;
             throw error;
@@ -122,7 +153,8 @@ export class Login {
 
         const error = errorOf(answer);
         // The callback's next JWT can be valid.
-        if (error.code === 'credentials-expired' && typeof source !== 'string') error.isTemporary = true;
+        if (error.code === 'credentials-expired' && typeof source !== 'string')
+            error.isTemporary = true;
         throw error;
     }
 
@@ -134,14 +166,23 @@ export class Login {
      */
     #authenticate(connection, mechanism, response, requests) {
         const { software = 'eider-client', name } = this.#names ?? {};
-        const agent = xml('user-agent', { id: this.#device.get()?.id }, xml('software', {}, software), xml('device', {}, name));
+        const agent = xml(
+            'user-agent',
+            { id: this.#device.get()?.id },
+            xml('software', {}, software),
+            xml('device', {}, name),
+        );
         const initial = xml('initial-response', {}, btoa(response));
-        connection.send(xml('authenticate', { xmlns: ns.SASL, mechanism }, initial, agent, requests));
+        connection.send(
+            xml('authenticate', { xmlns: ns.SASL, mechanism }, initial, agent, requests),
+        );
         return connection.next((element) => element.getNS() === ns.SASL);
     }
 
     /** @param {(tokens: string[]) => string[]} change */
     #changeTokens(change) {
-        return this.#device.update((device) => device && { ...device, tokens: change(device.tokens) });
+        return this.#device.update(
+            (device) => device && { ...device, tokens: change(device.tokens) },
+        );
     }
 }

@@ -35,14 +35,17 @@ export function form(fields) {
     return xml(
         'x',
         { xmlns: ns.FORMS, type: 'submit' },
-        Object.entries(fields).map(([name, value]) => value !== undefined && xml('field', { var: name }, valuesOf(value))),
+        Object.entries(fields).map(
+            ([name, value]) => value !== undefined && xml('field', { var: name }, valuesOf(value)),
+        ),
     );
 }
 
 /** @param {XmlElement} element @returns {Element} */
 export function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
     const names = [name, ...Object.keys(attrs).filter((key) => key !== 'xml:lang')];
-    if (!names.every((one) => NAME.test(one))) throw invalid(`<${name}> has an invalid name or attribute name.`);
+    if (!names.every((one) => NAME.test(one)))
+        throw invalid(`<${name}> has an invalid name or attribute name.`);
     if (depth === 0 && !attrs.xmlns) throw invalid(`<${name}> needs an xmlns attribute.`);
     if (depth > DEPTH_MAX) throw invalid(`Elements can be nested ${DEPTH_MAX} deep.`);
     return xml(
@@ -54,5 +57,9 @@ export function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
 
 /** @param {Element} element @returns {XmlElement} */
 export function toPlain({ name, attrs, children }) {
-    return { name, attrs, children: children.map((child) => (typeof child === 'string' ? child : toPlain(child))) };
+    return {
+        name,
+        attrs,
+        children: children.map((child) => (typeof child === 'string' ? child : toPlain(child))),
+    };
 }

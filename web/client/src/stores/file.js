@@ -11,7 +11,10 @@ export function fileStore(directory) {
     /** @param {string} key */
     const pathOf = (key) => `${directory}/${encodeURIComponent(key)}`;
     /** @param {string} key */
-    const get = (key) => readFile(pathOf(key)).catch((error) => (error.code === 'ENOENT' ? undefined : Promise.reject(error)));
+    const get = (key) =>
+        readFile(pathOf(key)).catch((error) =>
+            error.code === 'ENOENT' ? undefined : Promise.reject(error),
+        );
     return {
         get,
         update: (key, change) =>

@@ -26,7 +26,10 @@ export function indexedDbStore(name = 'eider-client') {
         lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
         async share(account, onChange) {
             if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-                throw new ChatError('unsupported', 'indexedDbStore needs a browser, and a page from HTTPS or localhost.');
+                throw new ChatError(
+                    'unsupported',
+                    'indexedDbStore needs a browser, and a page from HTTPS or localhost.',
+                );
             }
             const { tab, release } = await reserveTab(`${name} ${account}`, 1);
             const channel = new BroadcastChannel(name);
@@ -68,7 +71,10 @@ function reserveTab(name, tab) {
     return new Promise((resolve, reject) => {
         navigator.locks
             .request(`${name} ${tab}`, { ifAvailable: true }, async (lock) => {
-                if (lock) await new Promise((release) => resolve({ tab, release: () => release(undefined) }));
+                if (lock)
+                    await new Promise((release) =>
+                        resolve({ tab, release: () => release(undefined) }),
+                    );
                 else resolve(reserveTab(name, tab + 1));
             })
             .catch(reject);
