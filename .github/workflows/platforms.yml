@@ -44,7 +44,7 @@ jobs:
         run: >-
           docker run --rm --privileged --volume "$PWD:/eider" --workdir /eider debian:bookworm
           sh -c 'tests/install python3 iproute2 go-sendxmpp && tests/packages/binary target/static/*/eider'
-      - uses: actions/upload-artifact@330a01c490aca151604b8cf639adc76d48f6c5d4 # v5.0.0
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: binary-${{ matrix.architecture }}
           path: target/static
