@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -50,13 +51,16 @@ impl Tasks {
         T: Future + Send + 'static,
         T::Output: Send + 'static,
     {
+        // Boxed, so that Tokio's task code is compiled once per result type and not per future.
+        let future: BoxFuture<'static, T::Output> = Box::pin(future);
         let Some(gate) = self.0.clone() else {
             return tokio::spawn(future);
         };
-        let handle = tokio::spawn(Gated {
+        let gated: BoxFuture<'static, T::Output> = Box::pin(Gated {
             gate: gate.clone(),
-            future: Box::pin(future),
+            future,
         });
+        let handle = tokio::spawn(gated);
         gate.add(handle.abort_handle());
         handle
     }
@@ -179,13 +183,13 @@ impl Gate {
 /// A task that is polled only while its gate is open.
 struct Gated<T> {
     gate: Arc<Gate>,
-    future: Pin<Box<T>>,
+    future: BoxFuture<'static, T>,
 }
 
-impl<T: Future> Future for Gated<T> {
-    type Output = T::Output;
+impl<T> Future for Gated<T> {
+    type Output = T;
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         if !self.gate.lets_through(context) {
             return Poll::Pending;
         }

@@ -32,6 +32,7 @@ use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::roster::query;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -527,15 +528,28 @@ impl Rosters {
     /// If the database fails.
     pub async fn contacts(&self, account: AccountId) -> Result<Contacts, eider_storage::Error> {
         self.groups.load(&*self.storage).await?;
-        let guard = match self.contacts.get_value_or_guard_async(&account).await {
-            Ok(contacts) => return Ok(contacts.with_view(self.groups.view(account))),
-            Err(guard) => guard,
+        let contacts = match self.contacts.get(&account) {
+            Some(cached) => cached,
+            None => self.load_contacts(account).await?,
         };
-        let roster = self.storage.roster_items(account).await?;
-        let contacts = Contacts::new(roster.items);
-        // The insert fails if the roster was written meanwhile. The next reader then queries the database again.
-        let _ = guard.insert(contacts.clone());
         Ok(contacts.with_view(self.groups.view(account)))
+    }
+
+    fn load_contacts(
+        &self,
+        account: AccountId,
+    ) -> BoxFuture<'_, Result<Contacts, eider_storage::Error>> {
+        Box::pin(async move {
+            let guard = match self.contacts.get_value_or_guard_async(&account).await {
+                Ok(contacts) => return Ok(contacts),
+                Err(guard) => guard,
+            };
+            let roster = self.storage.roster_items(account).await?;
+            let contacts = Contacts::new(roster.items);
+            // The insert fails if the roster was written meanwhile. The next reader then queries the database again.
+            let _ = guard.insert(contacts.clone());
+            Ok(contacts)
+        })
     }
 
     /// Loads those of the rosters that are not cached, with one statement for all. Large ones are left to [`Rosters::contacts`].

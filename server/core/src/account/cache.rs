@@ -322,23 +322,35 @@ impl AccountCache {
     /// # Errors
     /// Fails if the query fails.
     pub async fn load(&self, account: &BareJid) -> Result<MaybeAccount, eider_storage::Error> {
-        let guard = match self.cache.get_value_or_guard_async(account).await {
-            Ok(cached) => return Ok(cached),
-            Err(guard) => guard,
-        };
-        let purges = self.purges();
-        let record = match account.localpart() {
-            Some(localpart) => {
-                self.storage
-                    .account_login(account.domain(), localpart)
-                    .await?
-            }
-            None => None,
-        };
-        let loaded = self.complete(account, record).await?;
-        // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
-        self.unless_purged(purges, || drop(guard.insert(loaded.clone())));
-        Ok(loaded)
+        match self.cache.get(account) {
+            Some(cached) => Ok(cached),
+            None => self.load_missing(account).await,
+        }
+    }
+
+    fn load_missing<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<MaybeAccount, eider_storage::Error>> {
+        Box::pin(async move {
+            let guard = match self.cache.get_value_or_guard_async(account).await {
+                Ok(cached) => return Ok(cached),
+                Err(guard) => guard,
+            };
+            let purges = self.purges();
+            let record = match account.localpart() {
+                Some(localpart) => {
+                    self.storage
+                        .account_login(account.domain(), localpart)
+                        .await?
+                }
+                None => None,
+            };
+            let loaded = self.complete(account, record).await?;
+            // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
+            self.unless_purged(purges, || drop(guard.insert(loaded.clone())));
+            Ok(loaded)
+        })
     }
 
     /// Caches the record that a login has read after `read_after`, unless any account has changed since then.
@@ -437,7 +449,7 @@ impl AccountCache {
         };
         let states = match &record {
             Some(record) if record.has_conversation_states => {
-                let states = Box::pin(States::read(&*self.storage, record.id));
+                let states = States::read(&*self.storage, record.id);
                 Some(Box::new(states.await?))
             }
             _ => None,

@@ -12,6 +12,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::push::{Notify, RoomSetting};
 use eider_xmpp::{boolean, datetime, ns};
+use futures_util::future::BoxFuture;
 
 use crate::messages::stanza_ids::StanzaIds;
 use crate::push::room_list;
@@ -115,30 +116,32 @@ impl States {
     ///
     /// # Errors
     /// Fails if a query fails.
-    pub async fn read(storage: &dyn Storage, id: AccountId) -> Result<States, Error> {
-        let mut states = NO_STATES.clone();
-        let left = read_list(storage, id, room_list::NS, LEFT).await?;
-        let muted = read_list(storage, id, room_list::NS, MUTED).await?;
-        let flags = read_list(storage, id, ns::EIDER_CONVERSATIONS, FLAGS).await?;
-        states.left = room_list::parse(left.as_ref());
-        for (jid, entry) in entries(muted.as_ref()) {
-            let end = entry
-                .attr("until")
-                .and_then(|end| datetime::parse(end).ok());
-            let mute = end.map_or(Mute::Always, |end| Mute::Until(Timestamp(end)));
-            states.muted.insert(jid, mute);
-        }
-        for (jid, entry) in entries(flags.as_ref()) {
-            let id = |name| entry.attr(name).map(str::to_owned);
-            let flags = Flags {
-                deleted: id("deleted"),
-                archived: id("archived"),
-                unread: id("unread"),
-                is_pinned: entry.attr("pinned").is_some(),
-            };
-            states.flags.insert(jid, flags);
-        }
-        Ok(states)
+    pub fn read(storage: &dyn Storage, id: AccountId) -> BoxFuture<'_, Result<States, Error>> {
+        Box::pin(async move {
+            let mut states = NO_STATES.clone();
+            let left = read_list(storage, id, room_list::NS, LEFT).await?;
+            let muted = read_list(storage, id, room_list::NS, MUTED).await?;
+            let flags = read_list(storage, id, ns::EIDER_CONVERSATIONS, FLAGS).await?;
+            states.left = room_list::parse(left.as_ref());
+            for (jid, entry) in entries(muted.as_ref()) {
+                let end = entry
+                    .attr("until")
+                    .and_then(|end| datetime::parse(end).ok());
+                let mute = end.map_or(Mute::Always, |end| Mute::Until(Timestamp(end)));
+                states.muted.insert(jid, mute);
+            }
+            for (jid, entry) in entries(flags.as_ref()) {
+                let id = |name| entry.attr(name).map(str::to_owned);
+                let flags = Flags {
+                    deleted: id("deleted"),
+                    archived: id("archived"),
+                    unread: id("unread"),
+                    is_pinned: entry.attr("pinned").is_some(),
+                };
+                states.flags.insert(jid, flags);
+            }
+            Ok(states)
+        })
     }
 
     /// The stored form of the lists.

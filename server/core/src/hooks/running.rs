@@ -16,6 +16,7 @@ use eider_base::tasks;
 use eider_config::{Config, Hook, HookApi, HookEventKind};
 use eider_net::access::grants::{GrantProblem, Grants};
 use eider_storage::HookEvent;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
@@ -181,17 +182,19 @@ impl Running {
     }
 
     /// Sends an event and returns the answer. The caller reports the result with [`Running::succeeded`] or [`Running::failed`].
-    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
-        if let Some(problem) = self.pause_reason() {
-            return Err(problem);
-        }
+    pub(super) fn call<'a>(&'a self, event: &'a HookEvent) -> BoxFuture<'a, Result<Bytes, String>> {
+        Box::pin(async move {
+            if let Some(problem) = self.pause_reason() {
+                return Err(problem);
+            }
 
-        let call = async {
-            let _permit = self.calls.acquire().await;
-            self.target.call(event).await
-        };
-        let answer = tokio::time::timeout(self.timeout(), call).await;
-        answer.unwrap_or_else(|_| Err(self.no_answer()))
+            let call = async {
+                let _permit = self.calls.acquire().await;
+                self.target.call(event).await
+            };
+            let answer = tokio::time::timeout(self.timeout(), call).await;
+            answer.unwrap_or_else(|_| Err(self.no_answer()))
+        })
     }
 
     /// Like `call`, for a filter whose failure allows the request. It does not wait for one that hangs.

@@ -58,19 +58,21 @@ impl Webhook {
     }
 
     /// Returns the body of a 2xx response. Any other status is a failure, including a redirect.
-    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
-        let request = Request::post(self.url.clone()).header(header::USER_AGENT, "Eider");
-        let request =
-            sign(request, &self.key, &event.id, &event.body).body(Full::new(event.body.clone()));
-        let request = request.map_err(|error| error.to_string())?;
-        let response = self.client.ask(request).await?;
-        match response.status() {
-            status if status.is_success() => Ok(response.into_body()),
-            status if status.is_redirection() => Err(format!(
-                "the response was {status}; redirects are not followed"
-            )),
-            status => Err(format!("the response was {status}")),
-        }
+    pub(super) fn call<'a>(&'a self, event: &'a HookEvent) -> BoxFuture<'a, Result<Bytes, String>> {
+        Box::pin(async move {
+            let request = Request::post(self.url.clone()).header(header::USER_AGENT, "Eider");
+            let request = sign(request, &self.key, &event.id, &event.body)
+                .body(Full::new(event.body.clone()));
+            let request = request.map_err(|error| error.to_string())?;
+            let response = self.client.ask(request).await?;
+            match response.status() {
+                status if status.is_success() => Ok(response.into_body()),
+                status if status.is_redirection() => Err(format!(
+                    "the response was {status}; redirects are not followed"
+                )),
+                status => Err(format!("the response was {status}")),
+            }
+        })
     }
 }
 
