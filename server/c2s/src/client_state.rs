@@ -112,7 +112,7 @@ impl ClientState {
     fn is_held_already(&self, delivery: &Delivery) -> bool {
         let room = delivery.stanza.from().map(Jid::bare_str);
         let mut held = self.held.iter().flat_map(|held| &held.stanzas);
-        delivery.step > 0
+        !delivery.step.is_none()
             && delivery.origin != Origin::Answer
             && held.any(|(_, old)| {
                 old.step >= delivery.step && old.stanza.from().map(Jid::bare_str) == room

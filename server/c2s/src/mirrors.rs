@@ -7,6 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use eider_base::slots::{Run, Slot, Slots};
 use eider_core::peers::Repeats;
 use eider_core::peers::messages::{MirrorShared, MirrorUpdate, PaidPositions};
+use eider_core::sessions::step::Step;
 use eider_storage::{AccountId, SavedSession};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
@@ -88,7 +89,7 @@ impl Mirror {
         for (seat, position) in &self.heard {
             let seat = saved.seats.0.get_mut(*seat as usize)?;
             if position.is_negative() {
-                seat.step = position.unsigned_abs();
+                seat.step = Step::from_negative_position(*position);
             } else {
                 seat.heard = *position;
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eider_core::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
+use eider_core::sessions::step::Step;
 use eider_storage::{Position, Timestamp};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
@@ -51,7 +52,7 @@ impl Sent {
             debt: self.debt.map(Position),
             origin: self.origin,
             position: 0,
-            step: 0,
+            step: Step::NONE,
             held_since: None,
         })
     }

@@ -18,6 +18,7 @@ pub(crate) mod push_state;
 pub mod remote_sessions;
 pub mod resends;
 pub mod resumable;
+pub mod step;
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;

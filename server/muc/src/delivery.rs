@@ -14,6 +14,7 @@ use eider_core::account::reach::PrivacyList;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_core::sessions::outlet::Batch;
+use eider_core::sessions::step::Step;
 use eider_storage::Error;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::payload::hints;
@@ -25,10 +26,10 @@ use crate::room::{Event, Frame, Incoming, Room};
 
 /// Sends a reply to a client. Returns false if the mailbox refused it.
 pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
-    answer_at_step(to, stanza, 0)
+    answer_at_step(to, stanza, Step::NONE)
 }
 
-pub fn answer_at_step(to: &Arc<SessionHandle>, stanza: Stanza, step: u64) -> bool {
+pub fn answer_at_step(to: &Arc<SessionHandle>, stanza: Stanza, step: Step) -> bool {
     forget_address(to, &stanza);
     to.mailbox
         .push(Delivery::answer(stanza).at_step(step))
@@ -78,7 +79,7 @@ fn forget_address(to: &SessionHandle, stanza: &Stanza) {
 ///
 /// # Errors
 /// The client's mailbox refused it.
-pub fn send(to: &Arc<SessionHandle>, stanza: Stanza, step: u64) -> Result<(), Refused> {
+pub fn send(to: &Arc<SessionHandle>, stanza: Stanza, step: Step) -> Result<(), Refused> {
     forget_address(to, &stanza);
     let delivery = if is_unavailable_presence(&stanza) {
         // The notice that the client has left bypasses the mailbox's limit, which is safe because there is only one per join.
@@ -125,7 +126,7 @@ pub fn cannot_be_replayed(frame: &Frame) -> bool {
 pub async fn broadcast(
     room: &Room,
     frame: &Frame,
-    step: u64,
+    step: Step,
     cache: &AccountCache,
     metrics: &Metrics,
 ) -> Vec<Undelivered> {

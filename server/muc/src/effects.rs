@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use eider_core::messages::writer::Stored;
+use eider_core::sessions::step::Step;
 use eider_xep::archive::Senders;
 use eider_xmpp::stanza::Kind;
 use tokio::sync::oneshot;
@@ -168,7 +169,11 @@ impl Task {
         };
         let before = room.record_broadcast(frame);
         let is_replayable = room.notes.newest_step > before.step;
-        let step = if is_replayable { before.step + 1 } else { 0 };
+        let step = if is_replayable {
+            before.step.next()
+        } else {
+            Step::NONE
+        };
         let step = self.shared.step_for_sessions(step);
         // `before` is the read position before this frame. If the broadcast panics, the room is reloaded and the occupants
         // continue from there.

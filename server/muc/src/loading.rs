@@ -10,7 +10,7 @@
 //! reporting that to the room. Until it does, or a grace period expires, the occupant is *absent*: it has a placeholder instead
 //! of a session, whose `lost_since` is set.
 //!
-//! A readmitted client is sent what it has missed. One that is sent all steps after 0 learns the room's whole state.
+//! A readmitted client is sent what it has missed. One that is sent all steps learns the room's whole state.
 //!
 //! Most functions return `Effects`: the stanzas to send and other actions, which the task carries out afterwards.
 
@@ -25,6 +25,7 @@ use eider_core::hooks::room_members;
 use eider_core::messages::message::Message;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::remote_sessions::placeholder_session;
+use eider_core::sessions::step::Step;
 use eider_storage::{
     ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
 };
@@ -235,7 +236,11 @@ impl Task {
         for (client, stored) in readmitted {
             let read_position = ReadPosition {
                 position: stored.sent_up_to.0,
-                step: if stored.knows_occupants { live.step } else { 0 },
+                step: if stored.knows_occupants {
+                    live.step
+                } else {
+                    Step::NONE
+                },
             };
             let is_waiting = !stored.knows_occupants && client.is_awake();
             if let Some(address) = room
@@ -253,7 +258,7 @@ impl Task {
                 room.set_delivery_state(client.key, DeliveryState::Behind(read_position));
                 effects.0.push(Effect::Read(client, read_position));
             } else if !stored.knows_occupants {
-                room.set_delivery_state(client.key, DeliveryState::Inactive(0));
+                room.set_delivery_state(client.key, DeliveryState::Inactive(Step::NONE));
             }
         }
         // Several clients of one user can share a nickname. The occupant has left only if none of them was readmitted.

@@ -16,6 +16,7 @@ use eider_base::errors::storage_error;
 use eider_core::account::reach::PrivacyList;
 use eider_core::messages::writer::Stored;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_storage::{ArchiveFilter, Direction, PageRequest};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
@@ -132,7 +133,7 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
     if let Some(first) = copies.first() {
         let copy = copy_for(shared, first, stanza).await;
         for client in copies {
-            let _ = delivery::send(client, copy.clone(), 0);
+            let _ = delivery::send(client, copy.clone(), Step::NONE);
         }
     }
     Ok(())

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::payload::muc::user::{self, Destroy, Item};
 use eider_xmpp::payload::muc::{Affiliation, Role};
@@ -83,10 +84,10 @@ pub struct Occupant {
     pub cached_presence: OnceLock<Stanza>,
     /// Whether the room shows real JIDs to everybody, and not only to moderators. This selects the form that is cached.
     pub shows_jid: bool,
-    /// The number of the room's broadcast (its "step") that first announced this occupant, or 0 if there was none yet.
-    pub joined_step: u64,
-    /// The step of the latest broadcast of its presence, or 0 if there was none yet.
-    pub presence_step: u64,
+    /// The step of the broadcast that first announced this occupant, if there was one yet.
+    pub joined_step: Step,
+    /// The step of the latest broadcast of its presence, if there was one yet.
+    pub presence_step: Step,
 }
 
 impl Occupant {

@@ -16,6 +16,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_storage::{RoomOccupant, Timestamp};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
@@ -228,9 +229,8 @@ impl Room {
                 cached_presence: OnceLock::new(),
                 shows_jid,
                 clients: SmallVec::from_iter([client]),
-                // No step has announced this occupant yet.
-                joined_step: 0,
-                presence_step: 0,
+                joined_step: Step::NONE,
+                presence_step: Step::NONE,
             });
     }
 

@@ -14,6 +14,7 @@
 
 use std::collections::VecDeque;
 
+use eider_core::sessions::step::Step;
 use eider_storage::{Position, Timestamp};
 use eider_xmpp::payload::muc::{Role, user};
 use eider_xmpp::stanza::{Kind, Stanza};
@@ -25,8 +26,6 @@ use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::room::{Frame, Room};
 use crate::stored_steps::{StoredSteps, Topic};
 
-/// The step of everything in a loaded room whose own step is no longer known. Only a client at step 0 is sent that again.
-pub(crate) const FIRST_STEP: u64 = 1;
 /// Maximum number of notes. A client that needs older ones is removed and must join again.
 const NOTES_MAX: usize = 2_000;
 /// Maximum number of entries in [`Notes::presences`]. For a client that has missed more, all occupants are visited.
@@ -38,7 +37,7 @@ pub struct ReadPosition {
     /// The archive position of the last message.
     pub position: i64,
     /// The number of the last broadcast. Each broadcast is one step, whether or not it is archived.
-    pub step: u64,
+    pub step: Step,
 }
 
 /// Whether a client gets broadcasts as they happen.
@@ -48,16 +47,16 @@ pub enum DeliveryState {
     #[default]
     Live,
     /// The client is inactive. It gets the joins and leaves since this step before the next message, or when it becomes active.
-    Inactive(u64),
+    Inactive(Step),
     /// The client's mailbox was full, and it catches up from this position.
     Behind(ReadPosition),
 }
 
 /// A broadcast that is not archived: a departure, a subject change, or a message from the room itself.
 struct Note {
-    step: u64,
-    /// For a departure, the step at which the occupant had joined; otherwise 0.
-    joined_step: u64,
+    step: Step,
+    /// For a departure, the step at which the occupant had joined.
+    joined_step: Step,
     forms: Forms,
     /// Whether all occupants saw real JIDs at that time.
     showed_jids: bool,
@@ -71,28 +70,31 @@ pub struct Notes {
     /// The room's newest archive position and step.
     now: ReadPosition,
     /// The step of the newest note that was dropped.
-    dropped_step: u64,
+    dropped_step: Step,
     entries: VecDeque<Note>,
     /// The latest available presences, each with its step and its occupant's key. This is an index that saves visiting all
     /// occupants, because every inactive client of a large room may need the same few presences.
-    presences: VecDeque<(u64, String)>,
+    presences: VecDeque<(Step, String)>,
     /// The step of the newest presence that is not among them.
-    dropped_presence_step: u64,
+    dropped_presence_step: Step,
     /// The steps at the last two calls of [`Notes::checkpoint`], the older one first.
-    checkpoints: [u64; 2],
+    checkpoints: [Step; 2],
     /// Whether a checkpoint was taken since old steps were last forgotten.
     has_new_checkpoint: bool,
     /// The step at which the room was loaded.
-    pub loaded_step: u64,
+    pub loaded_step: Step,
     /// The step of the newest broadcast that can be replayed.
-    pub newest_step: u64,
+    pub newest_step: Step,
 }
 
 impl Notes {
     /// Empty notes for a room whose archive ends at `position`.
     pub fn from(position: i64) -> Notes {
         Notes {
-            now: ReadPosition { position, step: 0 },
+            now: ReadPosition {
+                position,
+                step: Step::NONE,
+            },
             ..Notes::default()
         }
     }
@@ -105,18 +107,18 @@ impl Notes {
 
     /// A step that is old enough for everything sent before it to have arrived. It is the older checkpoint, because the newer one
     /// may have been taken just now.
-    fn settled_step(&self) -> u64 {
+    fn settled_step(&self) -> Step {
         self.checkpoints[0]
     }
 
     /// The step from which to continue for a session whose seat has none yet. It may then get broadcasts twice.
-    pub fn assumed_step(&self) -> u64 {
+    pub fn assumed_step(&self) -> Step {
         self.settled_step()
             .max(self.dropped_step)
             .max(self.loaded_step)
     }
 
-    fn keep_presence(&mut self, step: u64, key: String) {
+    fn keep_presence(&mut self, step: Step, key: String) {
         if self.presences.len() == PRESENCES_MAX
             && let Some((oldest, _)) = self.presences.pop_front()
         {
@@ -147,11 +149,11 @@ impl Room {
         let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
         for key in &keys {
             if let Some(occupant) = self.occupants.get_mut(key) {
-                (occupant.joined_step, occupant.presence_step) = (FIRST_STEP, FIRST_STEP);
+                (occupant.joined_step, occupant.presence_step) = (Step::FIRST, Step::FIRST);
             }
         }
-        self.notes.dropped_presence_step = FIRST_STEP;
-        self.notes.newest_step = FIRST_STEP;
+        self.notes.dropped_presence_step = Step::FIRST;
+        self.notes.newest_step = Step::FIRST;
 
         for (step, topic) in stored.in_order() {
             self.notes.newest_step = step;
@@ -162,7 +164,7 @@ impl Room {
                 };
                 self.notes.keep(Note {
                     step,
-                    joined_step: 0,
+                    joined_step: Step::NONE,
                     forms,
                     showed_jids: false,
                     except: SmallVec::new(),
@@ -170,12 +172,12 @@ impl Room {
             }
         }
         self.stored_steps = stored;
-        self.notes.loaded_step = self.notes.newest_step.max(now.0.unsigned_abs());
+        self.notes.loaded_step = self.notes.newest_step.max(Step(now.0.unsigned_abs()));
         self.notes.now.step = self.notes.loaded_step;
     }
 
     /// Restores one step. Returns the stanza for its note, if it needs one.
-    fn load_step(&mut self, step: u64, topic: &Topic) -> Option<Stanza> {
+    fn load_step(&mut self, step: Step, topic: &Topic) -> Option<Stanza> {
         match topic {
             Topic::Nick(nick) => {
                 let (key, shown_roles) = (nick::key(nick)?, &self.config.broadcast);
@@ -207,7 +209,7 @@ impl Room {
 
     /// After each checkpoint, forgets the stored steps that no client needs or can use any more. Returns the last dropped step if
     /// a client would have needed it. Call this only together with a new step, which keeps the next load's steps higher.
-    pub fn forget_old_steps(&mut self) -> Option<u64> {
+    pub fn forget_old_steps(&mut self) -> Option<Step> {
         if !std::mem::take(&mut self.notes.has_new_checkpoint) || self.stored_steps.is_empty() {
             return None;
         }
@@ -221,8 +223,8 @@ impl Room {
     /// Records a frame that is about to be broadcast. Returns the position before it.
     pub fn record_broadcast(&mut self, frame: &Frame) -> ReadPosition {
         let before = self.notes.now;
-        self.notes.now.step += 1;
-        let step = self.notes.now.step;
+        let step = before.step.next();
+        self.notes.now.step = step;
         // Only archived messages have a position. They are replayed from the archive.
         if let Some(Position(position)) = frame.position {
             self.notes.now.position = position;
@@ -238,7 +240,7 @@ impl Room {
             Topic::Nick(nick) if !is_unavailable_presence(&frame.forms.with_jid) => {
                 let key = nick::key(&nick).unwrap_or_default();
                 if let Some(occupant) = self.occupants.get_mut(&key) {
-                    if occupant.joined_step == 0 {
+                    if occupant.joined_step.is_none() {
                         occupant.joined_step = step;
                     }
                     occupant.presence_step = step;
@@ -258,7 +260,7 @@ impl Room {
 
     /// Everything except occupants' messages that a client has missed after step `since`, ordered by step. Returns `None` if the
     /// client is not in the room, or if the notes that it needs were dropped.
-    pub fn missed_broadcasts(&self, session: u64, since: u64) -> Option<Vec<(u64, Stanza)>> {
+    pub fn missed_broadcasts(&self, session: u64, since: Step) -> Option<Vec<(Step, Stanza)>> {
         let own = self.occupants.of(session)?;
         if since < self.notes.dropped_step {
             return None;
@@ -271,7 +273,7 @@ impl Room {
         let has_rejoined = (own.clients.iter()).any(|c| c.handle.key == session && c.has_rejoined);
         let is_relevant = |note: &Note| {
             if !has_rejoined {
-                return note.joined_step <= since.max(FIRST_STEP);
+                return note.joined_step <= since.max(Step::FIRST);
             }
             // The others may have been told that this client had left, but the client itself must not be told so.
             let stanza = &note.forms.with_jid;
@@ -284,7 +286,7 @@ impl Room {
         // The client's own presence is replayed even if the room does not broadcast the presence of its role.
         changed.retain(|occupant| occupant.jid != own.jid);
         changed.extend((own.presence_step > since).then_some(own));
-        let mut missed: Vec<(u64, Stanza)> = notes
+        let mut missed: Vec<(Step, Stanza)> = notes
             .map(|note| (note.step, note.forms.of(shows_jids(note)).clone()))
             .collect();
         missed.extend(changed.into_iter().filter_map(|occupant| {
@@ -299,7 +301,7 @@ impl Room {
     }
 
     /// The shown occupants whose presence was last broadcast after step `since`.
-    fn changed_since(&self, since: u64) -> Vec<&Occupant> {
+    fn changed_since(&self, since: Step) -> Vec<&Occupant> {
         // If the index does not reach back that far, visit all occupants.
         if since < self.notes.dropped_presence_step {
             let shown = self.occupants.shown(&self.config);
@@ -347,12 +349,12 @@ impl Room {
         }
     }
 
-    /// The step up to which every client has everything, or `u64::MAX` if all are up to date.
-    pub fn step_known_to_all(&self) -> u64 {
+    /// The step up to which every client has everything, or `Step::MAX` if all are up to date.
+    pub fn step_known_to_all(&self) -> Step {
         let clients = self.occupants.clients();
         let steps = clients.map(|(_, client)| {
             let step = match client.delivery_state {
-                DeliveryState::Live => u64::MAX,
+                DeliveryState::Live => Step::MAX,
                 DeliveryState::Inactive(step)
                 | DeliveryState::Behind(ReadPosition { step, .. }) => step,
             };
@@ -362,6 +364,6 @@ impl Room {
                 None => step,
             }
         });
-        steps.min().unwrap_or(u64::MAX)
+        steps.min().unwrap_or(Step::MAX)
     }
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 use eider_base::slots::{NOBODY, Slots};
 use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{IqType, Kind};
 use futures_util::future::{BoxFuture, join_all};
@@ -50,7 +51,7 @@ pub struct SeatReport {
     pub address: Jid,
     pub position: i64,
     /// The step up to which it has the other broadcasts. `None` if the room has sent it no step yet.
-    pub step: Option<u64>,
+    pub step: Option<Step>,
 }
 
 impl Room {
@@ -334,7 +335,7 @@ impl Rooms {
         session: Arc<SessionHandle>,
         address: Jid,
         position: i64,
-        step: Option<u64>,
+        step: Option<Step>,
     ) {
         let room = address.bare();
         let work = Work::Rejoin(SeatReport {

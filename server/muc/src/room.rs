@@ -13,6 +13,7 @@ use eider_core::messages::message::Message;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id};
 use eider_core::presence::RoomOrder;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_storage::{AccountId, ArchivedRow, Position, RoomAffiliation, RoomRecord, Timestamp};
 use eider_xep::archive::Senders;
 use eider_xmpp::element::Element;
@@ -83,8 +84,8 @@ pub struct Frame {
     pub forms: Forms,
     /// `None` if it is not archived.
     pub position: Option<Position>,
-    /// For a presence, the number of the broadcast that first announced its occupant ([`Occupant::joined_step`]); otherwise 0.
-    pub joined_step: u64,
+    /// For a presence, the step that first announced its occupant ([`Occupant::joined_step`]).
+    pub joined_step: Step,
     /// The keys (numeric ids) of the sessions that do not get it.
     pub except: SmallVec<[u64; 2]>,
 }
@@ -217,7 +218,7 @@ impl Effects {
                 without_jid: stanza,
             },
             position,
-            joined_step: 0,
+            joined_step: Step::NONE,
             except: SmallVec::new(),
         }));
     }

@@ -13,10 +13,11 @@ use eider_base::tasks;
 use eider_core::peers::messages;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::step::Step;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::delivery;
-use crate::read_position::{DeliveryState, FIRST_STEP};
+use crate::read_position::DeliveryState;
 use crate::room::{Effect, Effects, Frame};
 use crate::service::{Rooms, Shared};
 use crate::task::{Job, RoomState, Task, Work};
@@ -24,13 +25,21 @@ use crate::task::{Job, RoomState, Task, Work};
 /// How far the broadcast of a presence can be behind the occupant's own copy, with the history of a join in between.
 const LOOKAHEAD_MAX: usize = 256;
 
+/// How an occupant's own presence relates to the room's broadcasts. A client that has it has everything up to that step.
+enum OwnPresence {
+    /// It takes the place of the next broadcast, which is the others' copy.
+    ReplacesBroadcast(Step),
+    /// It comes after the newest broadcast, so its step is not new to the client.
+    Follows(Step),
+}
+
 impl Shared {
-    /// The step to send with a broadcast, or 0. Several broadcasts share [`FIRST_STEP`], and sessions would drop all but one.
-    pub(crate) fn step_for_sessions(&self, step: u64) -> u64 {
-        if step > FIRST_STEP && self.sessions.peers.is_member() {
+    /// The step to send with a broadcast, if any. Several broadcasts share [`Step::FIRST`], and sessions would drop all but one.
+    pub(crate) fn step_for_sessions(&self, step: Step) -> Step {
+        if step > Step::FIRST && self.sessions.peers.is_member() {
             step
         } else {
-            0
+            Step::NONE
         }
     }
 }
@@ -45,14 +54,14 @@ impl Rooms {
 }
 
 impl Task {
-    /// The step up to which a client has everything once it has its own presence, and whether that step is new. It is if the next
-    /// broadcast among the effects is the others' copy. `None` if the stanza is no such presence, or the client is behind.
-    fn own_step(
+    /// Classifies a stanza that is followed by the effects `next`. `None` if it is no presence, if the client is behind, or on a
+    /// single server.
+    fn own_presence(
         &self,
         to: &SessionHandle,
         stanza: &Stanza,
         next: &VecDeque<Effect>,
-    ) -> Option<(u64, bool)> {
+    ) -> Option<OwnPresence> {
         let RoomState::Room(room) = &self.state else {
             return None;
         };
@@ -69,9 +78,9 @@ impl Task {
         };
         let frame = next.iter().take(LOOKAHEAD_MAX).find_map(Effect::frame);
         Some(if frame.is_some_and(is_same_presence) {
-            (room.live_position().step + 1, true)
+            OwnPresence::ReplacesBroadcast(room.live_position().step.next())
         } else {
-            (room.notes.newest_step, false)
+            OwnPresence::Follows(room.notes.newest_step)
         })
     }
 
@@ -83,7 +92,10 @@ impl Task {
         stanza: Stanza,
         next: &VecDeque<Effect>,
     ) {
-        let step = self.own_step(to, &stanza, next).map_or(0, |(step, _)| step);
+        let step = match self.own_presence(to, &stanza, next) {
+            Some(OwnPresence::ReplacesBroadcast(step) | OwnPresence::Follows(step)) => step,
+            None => Step::NONE,
+        };
         if !delivery::answer_at_step(to, stanza, step) {
             self.remove_if_federated(to);
         }
@@ -103,9 +115,9 @@ impl Task {
         stanza: Stanza,
         next: &VecDeque<Effect>,
     ) {
-        let step = match self.own_step(to, &stanza, next) {
-            Some((step, true)) => step,
-            _ => 0,
+        let step = match self.own_presence(to, &stanza, next) {
+            Some(OwnPresence::ReplacesBroadcast(step)) => step,
+            Some(OwnPresence::Follows(_)) | None => Step::NONE,
         };
         if let Err(refused) = delivery::send(to, stanza, step) {
             self.handle_refusal(to, refused);
@@ -126,7 +138,8 @@ impl Task {
 
         let slot = peers.slot(to.bare.as_str());
         let is_accepted = peers.ask(slot, &messages::Relayed { stanza });
-        let (shared, room) = (self.shared.clone(), self.jid.clone());
+        let shared = self.shared.clone();
+        let room = self.jid.clone();
         tasks::spawn(
             shared
                 .closing

@@ -12,6 +12,7 @@ use std::time::Duration;
 use eider_base::fault::Pause;
 use eider_base::retry;
 use eider_core::sessions::SessionHandle;
+use eider_core::sessions::step::Step;
 use eider_storage::{AccountId, Error, RoomOccupant};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Kind;
@@ -82,12 +83,12 @@ impl Room {
         let mut planned = BTreeMap::new();
         if topics.peek().is_some() {
             let ahead = queued.iter().filter_map(Effect::frame).count() as u64;
-            let before = self.live_position().step + ahead;
-            planned.extend(topics.map(|(topic, number)| (topic, before + number)));
+            let before = self.live_position().step.advanced_by(ahead);
+            planned.extend(topics.map(|(topic, number)| (topic, before.advanced_by(number))));
         }
 
         if self.occupants.is_empty() {
-            self.stored_steps.forget_up_to(&self.jid, u64::MAX);
+            self.stored_steps.forget_up_to(&self.jid, Step::MAX);
             return Vec::new();
         }
         if !planned.is_empty() {

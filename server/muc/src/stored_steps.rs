@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use eider_core::sessions::step::Step;
 use eider_storage::{Position, RoomOccupant};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Kind;
 
 use crate::message::is_subject;
-use crate::read_position::FIRST_STEP;
 use crate::room::Frame;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,14 +56,14 @@ impl Topic {
             .or_else(|| others.find(|topic| topic.suffix() == suffix))
     }
 
-    pub fn row(&self, room: &BareJid, step: u64) -> RoomOccupant {
+    pub fn row(&self, room: &BareJid, step: Step) -> RoomOccupant {
         let nick = match self {
             Topic::Nick(nick) => nick.clone(),
             _ => String::new(),
         };
         RoomOccupant {
             nick,
-            sent_up_to: Position(step.cast_signed()),
+            sent_up_to: Position(step.0.cast_signed()),
             ..marker_row(format!("{room}{}", self.suffix()))
         }
     }
@@ -89,7 +89,7 @@ pub fn is_step_row(room: &BareJid, row: &RoomOccupant) -> bool {
 /// The last step of each topic that some client may have missed.
 #[derive(Default)]
 pub struct StoredSteps {
-    steps: BTreeMap<Topic, u64>,
+    steps: BTreeMap<Topic, Step>,
     /// The keys of the rows that the next write must delete.
     obsolete: Vec<String>,
 }
@@ -101,8 +101,8 @@ impl StoredSteps {
         for row in rows {
             let suffix = row.jid.strip_prefix(room.as_str());
             if let Some(topic) = suffix.and_then(Topic::from_suffix) {
-                let step = u64::try_from(row.sent_up_to.0).unwrap_or_default();
-                stored.steps.insert(topic, step.max(FIRST_STEP));
+                let step = Step(u64::try_from(row.sent_up_to.0).unwrap_or_default());
+                stored.steps.insert(topic, step.max(Step::FIRST));
             }
         }
 
@@ -111,7 +111,7 @@ impl StoredSteps {
             stored.obsolete.push(room.as_str().to_owned());
         } else if !rows.is_empty() {
             for topic in [Topic::Subject, Topic::Settings] {
-                stored.steps.entry(topic).or_insert(FIRST_STEP);
+                stored.steps.entry(topic).or_insert(Step::FIRST);
             }
         }
         stored
@@ -127,7 +127,7 @@ impl StoredSteps {
     }
 
     /// All topics, the oldest step first.
-    pub fn in_order(&self) -> Vec<(u64, Topic)> {
+    pub fn in_order(&self) -> Vec<(Step, Topic)> {
         let steps = self.steps.iter();
         let mut steps: Vec<_> = steps.map(|(topic, step)| (*step, topic.clone())).collect();
         steps.sort();
@@ -138,7 +138,7 @@ impl StoredSteps {
         self.steps.is_empty()
     }
 
-    pub fn set(&mut self, topic: Topic, step: u64) {
+    pub fn set(&mut self, topic: Topic, step: Step) {
         self.steps.insert(topic, step);
     }
 
@@ -148,7 +148,7 @@ impl StoredSteps {
     }
 
     /// Forgets the topics up to this step.
-    pub fn forget_up_to(&mut self, room: &BareJid, last: u64) {
+    pub fn forget_up_to(&mut self, room: &BareJid, last: Step) {
         let forgotten = self.steps.extract_if(.., |_, step| *step <= last);
         let keys = forgotten.map(|(topic, _)| format!("{room}{}", topic.suffix()));
         self.obsolete.extend(keys);
@@ -176,7 +176,7 @@ mod tests {
             Topic::Subject,
         ];
         for (topic, step) in topics.into_iter().zip(7..) {
-            steps.set(topic, step);
+            steps.set(topic, Step(step));
         }
 
         let rows = steps.rows(&room());
@@ -186,7 +186,7 @@ mod tests {
             steps.in_order()
         );
 
-        steps.forget_up_to(&room(), 9);
+        steps.forget_up_to(&room(), Step(9));
         assert_eq!(steps.take_obsolete().len(), rows.len());
         assert!(StoredSteps::read(&room(), &steps.rows(&room())).is_empty());
     }
@@ -200,7 +200,7 @@ mod tests {
         let topics = [Topic::Nick("anna".into()), Topic::Subject, Topic::Settings];
         assert_eq!(
             StoredSteps::read(&room(), &[departure]).in_order(),
-            topics.map(|topic| (FIRST_STEP, topic))
+            topics.map(|topic| (Step::FIRST, topic))
         );
         assert!(!is_step_row(
             &room(),

@@ -21,6 +21,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::OnceLock;
 
+use eider_core::sessions::step::Step;
 use eider_storage::{RoomAffiliation, RoomSubscription};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -238,7 +239,7 @@ impl Room {
     }
 
     /// Builds a temporary occupant for a subscriber, so that the rules for occupants can be applied to it. It is never announced
-    /// with presence, so its steps (the numbers of its presence broadcasts) are 0.
+    /// with presence, so it has no steps.
     fn as_occupant(&self, account: &BareJid) -> Option<Occupant> {
         self.active_subscription(account)?;
         let nick = self.affiliations.get(account.as_str())?.nick.as_deref()?;
@@ -261,8 +262,8 @@ impl Room {
             clients: SmallVec::new(),
             cached_presence: OnceLock::new(),
             shows_jid: self.config.shows_jids,
-            joined_step: 0,
-            presence_step: 0,
+            joined_step: Step::NONE,
+            presence_step: Step::NONE,
         })
     }
 

@@ -142,7 +142,7 @@ enum WakeReason {
 }
 
 /// What the task does after one wake-up. `Unload` exits without storing anything, because the room is idle.
-enum Step {
+enum Flow {
     Continue,
     Unload,
     /// Stores the occupants and exits, then notifies the requester.
@@ -231,9 +231,9 @@ impl Task {
     pub async fn run(mut self) {
         loop {
             match AssertUnwindSafe(self.step()).catch_unwind().await {
-                Ok(Step::Continue) => {}
-                Ok(Step::Unload) => return,
-                Ok(Step::Close(done)) => {
+                Ok(Flow::Continue) => {}
+                Ok(Flow::Unload) => return,
+                Ok(Flow::Close(done)) => {
                     self.close().await;
                     // The requester waits for this channel to close, and needs no value.
                     return drop(done);
@@ -249,7 +249,7 @@ impl Task {
         }
     }
 
-    async fn step(&mut self) -> Step {
+    async fn step(&mut self) -> Flow {
         let reason = self.wait_for_work().await;
         let is_for_all_rooms =
             matches!(&reason, WakeReason::Job(job) if job.work.is_for_all_rooms());
@@ -259,7 +259,7 @@ impl Task {
             WakeReason::Job(Job {
                 work: Work::Close,
                 done,
-            }) => return Step::Close(done),
+            }) => return Flow::Close(done),
             // After a failover, sessions rejoin thousands of unloaded rooms at once, so these rooms load in turns.
             WakeReason::Job(job) if self.must_wait_to_load(&job) => {
                 Box::pin(self.load_in_turn(job)).await
@@ -273,14 +273,14 @@ impl Task {
             WakeReason::Job(job) => self.deferred_job = Some(job),
             WakeReason::Committed(answer) => self.committed(answer).await,
             WakeReason::StoreOccupants(_turn) => self.store_occupants().await,
-            WakeReason::Idle if self.on_idle().await => return Step::Unload,
+            WakeReason::Idle if self.on_idle().await => return Flow::Unload,
             WakeReason::Idle => {}
-            WakeReason::Close => return Step::Close(None),
+            WakeReason::Close => return Flow::Close(None),
         }
         if !is_for_all_rooms {
             self.quiet_since = tokio::time::Instant::now();
         }
-        Step::Continue
+        Flow::Continue
     }
 
     /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject

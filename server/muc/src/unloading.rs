@@ -110,7 +110,7 @@ impl Task {
                 if !is_in_cluster {
                     let known = room.step_known_to_all();
                     room.stored_steps.forget_up_to(&self.jid, known);
-                    // Without seats, all inactive clients continue from step 0, and would be removed for the sake of one.
+                    // Without seats, all inactive clients continue from no step, and would be removed for the sake of one.
                     room.stored_steps.forget(&Topic::Dropped);
                 }
                 Some(StoredOccupants::of(&room, room.live_position()))

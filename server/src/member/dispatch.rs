@@ -36,6 +36,7 @@ use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::joined_rooms::Seat;
 use eider_core::sessions::mailbox::Origin;
 use eider_core::sessions::remote_sessions::origin;
+use eider_core::sessions::step::Step;
 use eider_muc::is_unavailable_presence;
 use eider_s2s::Federation;
 use eider_xep::file_proxy::FileProxy;
@@ -226,12 +227,12 @@ impl Dispatcher {
     fn report(&self, session: &Arc<SessionHandle>, seat: Seat) -> Box<dyn Encode> {
         let (who, position) = (self.parts.sessions.describe(session), seat.position());
         match (seat.address, seat.step) {
-            (address, 0) => Box::new(messages::Back {
+            (address, Step::NONE) => Box::new(messages::Back {
                 who,
                 address,
                 position,
             }),
-            (address, step) => Box::new(messages::BackAtStep {
+            (address, Step(step)) => Box::new(messages::BackAtStep {
                 who,
                 address,
                 position,

@@ -114,7 +114,8 @@ impl Session {
             return;
         }
         // The same for the room's other broadcasts. An answer only moves the seat on, because the client has asked for it.
-        if let Some(room) = delivery.stanza.from().filter(|_| delivery.step > 0)
+        if !delivery.step.is_none()
+            && let Some(room) = delivery.stanza.from()
             && !(self.handle).with_seats(|seats| seats.record_step(room.bare_str(), delivery.step))
             && delivery.origin != Origin::Answer
         {

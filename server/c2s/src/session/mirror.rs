@@ -224,7 +224,9 @@ impl Session {
             for (seat, index) in seats.0.iter_mut().zip(0..) {
                 if !std::mem::replace(&mut seat.is_mirrored, true) {
                     heard.push((index, seat.heard));
-                    heard.extend((seat.step > 0).then_some((index, -seat.step.cast_signed())));
+                    if !seat.step.is_none() {
+                        heard.push((index, seat.step.to_negative_position()));
+                    }
                 }
             }
             handle.version()

@@ -6,6 +6,8 @@
 use eider_xmpp::jid::Jid;
 use serde::{Deserialize, Serialize};
 
+use super::step::Step;
+
 /// A session's record of one room that it has joined, or to which its account is subscribed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
@@ -15,18 +17,14 @@ pub struct Seat {
     pub since: i64,
     /// The archive position of the room's last message that was queued for the client.
     pub heard: i64,
-    /// The step of the room's last broadcast outside the archive that was queued for the client, or 0 if the room has sent none.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub step: u64,
+    /// The step of the room's last broadcast outside the archive that was queued for the client, if the room has sent any.
+    #[serde(default, skip_serializing_if = "Step::is_none")]
+    pub step: Step,
     /// Whether the session's backup copy on another server (its mirror) has the current values of `heard` and `step`.
     #[serde(skip)]
     pub is_mirrored: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription: Option<Subscribed>,
-}
-
-fn is_zero(step: &u64) -> bool {
-    *step == 0
 }
 
 /// What a session knows about a subscription of its account.
@@ -44,7 +42,7 @@ impl Seat {
             address,
             since,
             heard: 0,
-            step: 0,
+            step: Step::NONE,
             is_mirrored: false,
             subscription,
         }
@@ -77,7 +75,7 @@ impl Seats {
     }
 
     /// Records a broadcast that is not archived. Returns false for a duplicate.
-    pub fn record_step(&mut self, room: &str, step: u64) -> bool {
+    pub fn record_step(&mut self, room: &str, step: Step) -> bool {
         let Some(seat) = self.of(room) else {
             return true;
         };

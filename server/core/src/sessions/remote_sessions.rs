@@ -26,6 +26,7 @@ use tokio::time::{Instant, timeout};
 
 use super::mailbox::{Delivery, Mailbox, Origin, Refused};
 use super::outlet::Outlet;
+use super::step::Step;
 use super::{SessionHandle, Sessions};
 use crate::peers::messages::SessionDescriptor;
 use crate::peers::{Mailboxes, Push, messages};
@@ -111,7 +112,7 @@ impl Outlet for HomeForwarder {
         let origin = ORIGINS.iter().position(|origin| *origin == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
         // A stanza has a position or a step, never both, so a step travels as a negative position.
-        let position = delivery.position - delivery.step.cast_signed();
+        let position = delivery.position + delivery.step.to_negative_position();
         // The stanza waits in a backlog until the next flush, and is refused if that is too large. The flag marks an answer to
         // the session's own request, which has a separate limit.
         let is_queued = mailboxes.put(
@@ -343,7 +344,7 @@ impl Sessions {
         let delivery = Delivery {
             origin: origin(push)?,
             position: push.position.max(0),
-            step: push.position.min(0).unsigned_abs(),
+            step: Step::from_negative_position(push.position),
             ..Delivery::copy(push.stanza.clone())
         };
         // The sender already counts the stanza as queued, so the limit does not apply to it, unless it is a copy. `Full` tells

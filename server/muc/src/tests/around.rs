@@ -15,6 +15,7 @@ use eider_core::messages::writer::Writer;
 use eider_core::roster::Rosters;
 use eider_core::sessions::Sessions;
 use eider_core::sessions::mailbox::Queued;
+use eider_core::sessions::step::Step;
 use eider_storage::{
     ArchiveRetention, Commit, Credentials, MessageKind, NewMessage, OwnerRow, RoomOccupant,
     RoomsListed, RowFlags, Storage,
@@ -46,7 +47,7 @@ fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
     let message = stanza_of(&format!(
         "<message from='{ROOM}/bert'><body>hi</body></message>"
     ));
-    while delivery::send(&anna, message.clone(), 0).is_ok() {}
+    while delivery::send(&anna, message.clone(), Step::NONE).is_ok() {}
 
     let error = format!("<presence type='error' from='{ROOM}/anna'/>");
     delivery::answer(&anna, stanza_of(&error));
@@ -55,7 +56,7 @@ fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
         "who is refused something stays inside"
     );
     let outside = format!("<presence type='unavailable' from='{ROOM}/anna'/>");
-    assert!(delivery::send(&anna, stanza_of(&outside), 0).is_ok());
+    assert!(delivery::send(&anna, stanza_of(&outside), Step::NONE).is_ok());
     assert!(!anna.has_directed(ROOM));
     assert_eq!(take_queued(&anna).last(), Some(&outside));
 }

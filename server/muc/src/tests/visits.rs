@@ -1,6 +1,7 @@
 //! Tests what a room does for a client whose session has changed, and what it keeps of forwarded requests.
 
 use eider_core::sessions::remote_sessions::placeholder_session;
+use eider_core::sessions::step::Step;
 
 use super::*;
 use crate::forwarded_requests::ForwardedRequests;
@@ -22,7 +23,7 @@ fn leave(bench: &mut Bench, session: &Arc<SessionHandle>, nick: &str) -> Vec<Del
     )
 }
 
-fn report(session: &Arc<SessionHandle>, nick: &str, step: u64) -> SeatReport {
+fn report(session: &Arc<SessionHandle>, nick: &str, step: Step) -> SeatReport {
     SeatReport {
         session: session.clone(),
         address: format!("{ROOM}/{nick}").parse().expect("a JID"),
@@ -54,7 +55,9 @@ fn seen_by(delivered: &[Delivered], jid: &str) -> Vec<String> {
 #[test]
 fn a_report_adds_no_occupant() {
     let mut bench = Bench::new(RoomConfig::default(), &[]);
-    let Effects(effects) = bench.room.reattach(&report(&client("anna@x/1"), "anna", 1));
+    let Effects(effects) = bench
+        .room
+        .reattach(&report(&client("anna@x/1"), "anna", Step::FIRST));
 
     assert!(bench.room.occupants.is_empty());
     assert!(

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use eider_core::peers::{Handle, Receipt, Source, messages};
 use eider_core::sessions::mailbox::Gap;
+use eider_core::sessions::step::Step;
 
 use super::Dispatcher;
 use super::handlers::spawn_handler;
@@ -71,7 +72,7 @@ impl Handle<Dispatcher> for messages::BackAtStep {
         let remote = home.parts.sessions.remote_session(source.run, self.who);
         let rooms = home.parts.router.rooms();
         rooms
-            .report_rejoin(remote, self.address, self.position, Some(self.step))
+            .report_rejoin(remote, self.address, self.position, Some(Step(self.step)))
             .await;
         receipt.done();
     }

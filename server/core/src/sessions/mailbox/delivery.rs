@@ -4,6 +4,7 @@ use eider_storage::{Position, Timestamp};
 use eider_xmpp::stanza::Stanza;
 
 use super::STANZA_OVERHEAD_BYTES;
+use crate::sessions::step::Step;
 
 /// Why a stanza is sent to this session. It decides what happens if the mailbox is full, or if the session ends before delivering
 /// the stanza (docs/develop/invariants.md, "When a session ends").
@@ -35,8 +36,8 @@ pub struct Delivery {
     pub origin: Origin,
     /// The position in the sending room's archive, or 0 if there is none.
     pub position: i64,
-    /// The number of the sending room's broadcast, if that is not archived but can be replayed in a cluster. Otherwise 0.
-    pub step: u64,
+    /// The step of the sending room's broadcast, if that is not archived but can be replayed in a cluster.
+    pub step: Step,
     /// When the session began to hold the stanza back, if it did.
     pub held_since: Option<Timestamp>,
 }
@@ -49,7 +50,7 @@ impl Delivery {
             debt: None,
             origin: Origin::Direct,
             position: 0,
-            step: 0,
+            step: Step::NONE,
             held_since: None,
         }
     }
@@ -61,7 +62,7 @@ impl Delivery {
             debt: None,
             origin: Origin::Copy,
             position: 0,
-            step: 0,
+            step: Step::NONE,
             held_since: None,
         }
     }
@@ -91,7 +92,7 @@ impl Delivery {
         }
     }
 
-    pub fn at_step(self, step: u64) -> Delivery {
+    pub fn at_step(self, step: Step) -> Delivery {
         Delivery { step, ..self }
     }
 
