@@ -26,6 +26,12 @@ pub(crate) fn short_name(var: &str) -> &str {
     var.rsplit(['_', '#']).next().unwrap_or(var)
 }
 
+/// Whether an operator can set a field of the configuration form. Owners and admins are set as affiliations, and the hidden field
+/// is the form's type.
+pub(crate) fn is_setting(field: &Field) -> bool {
+    !matches!(field.kind, Some(FieldKind::JidMulti | FieldKind::Hidden))
+}
+
 /// Returns the configuration after a change, and the affiliation rows that the change has to write. `known` has the current
 /// affiliations, and `archives` is whether the host allows archives.
 ///
@@ -39,8 +45,7 @@ fn apply_change(
 ) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
     // The form is built only for the names of its fields, so it needs no room address, admins or owners.
     let mut fields = config.form("", &[], &[]).fields;
-    // Owners and admins are set through `change.affiliations`.
-    fields.retain(|field| field.kind != Some(FieldKind::JidMulti));
+    fields.retain(is_setting);
     let vars: Vec<&str> = fields
         .iter()
         .filter_map(|field| field.var.as_deref())
@@ -136,5 +141,27 @@ impl Room {
         let update = Update::Config(Box::new(config), ranks);
         let change = Change::Set(Some(settings), affiliations);
         out.0.push(Effect::Store(change, Box::new(update)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_for_an_unknown_setting_lists_only_settings() {
+        for name in ["colour", "TYPE"] {
+            let change = RoomChange {
+                fields: vec![(name.to_owned(), "1".to_owned())],
+                ..RoomChange::default()
+            };
+            let settings = RoomConfig::default().stored(None);
+            let error = change_stored(&settings, &[], &change, true).expect_err("no setting");
+
+            let (_, names) = error.split_once("the settings are ").expect("a list");
+            let names: Vec<&str> = names.split(", ").collect();
+            assert!(names.contains(&"roomname"), "{error}");
+            assert!(!names.contains(&"TYPE"), "{error}");
+        }
     }
 }

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::config::RoomConfig;
-use crate::operator_commands::short_name;
+use crate::operator_commands::{is_setting, short_name};
 use crate::room::{Event, Room};
 use crate::service::Rooms;
 use crate::task::{Job, Work};
@@ -30,7 +30,7 @@ pub struct OccupantSummary {
 pub fn fields_of(settings: &RoomSettings) -> Vec<Field> {
     let config: RoomConfig = serde_json::from_slice(&settings.config).unwrap_or_default();
     let mut fields = config.form("", &[], &[]).fields;
-    fields.retain(|field| !matches!(field.kind, Some(FieldKind::JidMulti | FieldKind::Hidden)));
+    fields.retain(is_setting);
     for field in &mut fields {
         field.var = field.var.as_deref().map(|var| short_name(var).to_owned());
         if field.kind == Some(FieldKind::TextPrivate) {
