@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use eider_config::Feature;
 use eider_core::presence::{InvitableRoom, RoomChange, RoomOrder, RoomPresence as _};
-use eider_storage::{AccountId, Error, RoomMembership};
+use eider_storage::{AccountId, Error, MembershipFilter, RoomMembership};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -98,7 +98,7 @@ impl Rooms {
         let memberships = self
             .0
             .storage
-            .room_memberships(inviter.as_str(), false, "", MEMBERSHIPS_MAX)
+            .room_memberships(inviter.as_str(), MembershipFilter::All, "", MEMBERSHIPS_MAX)
             .await?;
         let rooms = memberships.iter().filter_map(as_invitable);
         Ok(rooms

@@ -137,8 +137,8 @@ pub use pubsub_last_items::{LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
 pub use push::{MarkerKey, Push, PushDue, PushRegistration};
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use rooms::{
-    RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings,
-    RoomSubscription, Rooms, RoomsListed,
+    MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
+    RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
 };
 pub use roster::{
     Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, SharedContact,

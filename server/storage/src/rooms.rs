@@ -109,6 +109,15 @@ pub struct RoomMembership {
     pub delivered: Position,
 }
 
+/// Which of an account's rooms [`Rooms::room_memberships`] returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MembershipFilter {
+    /// Those of which it is an owner, an admin, a member or a subscriber.
+    All,
+    /// Only those to which it is subscribed.
+    Subscribed,
+}
+
 /// The selection of [`Rooms::room_memberships`].
 pub(crate) const MEMBERSHIP_PAGE: &str =
     "(a.nodes IS NOT NULL OR (NOT $2 AND a.affiliation IN ('owner', 'admin', 'member')))
@@ -310,7 +319,7 @@ pub trait Rooms: Sql {
     async fn room_memberships(
         &self,
         jid: &str,
-        only_subscribed: bool,
+        filter: MembershipFilter,
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error>;

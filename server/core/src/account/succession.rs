@@ -1,13 +1,14 @@
 //! Chooses a room's next owner when its last one leaves, or loses her account.
 
 use eider_config::Config;
-use eider_storage::{Error, RoomAffiliation, RoomFound, Storage};
+use eider_storage::{Error, MembershipFilter, RoomAffiliation, RoomFound, Storage};
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::Affiliation;
 
 use super::changes::AccountChanges;
 use crate::presence::RoomChange;
 
-const OWNER: &str = "owner";
+const OWNER: &str = Affiliation::Owner.as_str();
 const PAGE_ROOMS: u32 = 500;
 
 /// The row that makes the successor an owner, given a room's rows and the host of the owner who leaves. Admins come before
@@ -16,9 +17,9 @@ pub fn successor(rows: &[RoomAffiliation], host: &str) -> Option<RoomAffiliation
     let candidates = rows.iter().filter_map(|row| {
         // A domain cannot be an owner.
         let (_, domain) = row.jid.split_once('@')?;
-        let is_member = match row.affiliation.as_str() {
-            "admin" => false,
-            "member" => true,
+        let is_member = match Affiliation::from_name(&row.affiliation)? {
+            Affiliation::Admin => false,
+            Affiliation::Member => true,
             _ => return None,
         };
         Some(((is_member, domain != host, row.since), row))
@@ -41,7 +42,7 @@ pub(super) async fn hand_over(
     let mut next = Some(String::new());
     while let Some(after) = next {
         let page = storage
-            .room_memberships(account, false, &after, PAGE_ROOMS)
+            .room_memberships(account, MembershipFilter::All, &after, PAGE_ROOMS)
             .await?;
         for membership in &page {
             if membership.entry.affiliation == OWNER

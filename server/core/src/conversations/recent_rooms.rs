@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use eider_storage::{Error, RoomMembership, Storage, Window};
+use eider_storage::{Error, MembershipFilter, RoomMembership, Storage, Window};
 
 use super::cache::Cache;
 use super::{Listed, ROOMS_MAX, WINDOWS_MAX, window_of};
@@ -13,7 +13,7 @@ type Times = HashMap<i64, Option<i64>>;
 
 #[derive(Clone, Copy)]
 struct Selection {
-    only_subscribed: bool,
+    filter: MembershipFilter,
     limit: u32,
 }
 
@@ -27,7 +27,7 @@ pub async fn recent_subscriptions(
     limit: u32,
 ) -> Result<Listed<RoomMembership>, Error> {
     let selection = Selection {
-        only_subscribed: true,
+        filter: MembershipFilter::Subscribed,
         limit,
     };
     select(storage, account, &Cache::default(), selection).await
@@ -39,7 +39,7 @@ pub(super) async fn read(
     cache: &Cache,
 ) -> Result<Listed<RoomMembership>, Error> {
     let selection = Selection {
-        only_subscribed: false,
+        filter: MembershipFilter::All,
         limit: ROOMS_MAX,
     };
     select(storage, account, cache, selection).await
@@ -59,7 +59,7 @@ async fn select(
     let mut next = Some(String::new());
     while let Some(after) = next {
         let page = storage
-            .room_memberships(account, selection.only_subscribed, &after, selection.limit)
+            .room_memberships(account, selection.filter, &after, selection.limit)
             .await?;
         next = page.get(limit - 1).map(|last| last.jid.clone());
         rooms.extend(page);

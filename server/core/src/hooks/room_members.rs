@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use eider_base::clock;
 use eider_config::{Config, HookEventKind};
-use eider_storage::{Error, HookEvent, RoomAffiliation, RoomFound, Storage};
+use eider_storage::{Error, HookEvent, MembershipFilter, RoomAffiliation, RoomFound, Storage};
 use eider_xmpp::jid::BareJid;
 use serde_json::json;
 
@@ -153,7 +153,7 @@ pub(crate) async fn account_removed(
     let mut next = (!hooks.is_empty()).then(String::new);
     while let Some(after) = next {
         let page = storage
-            .room_memberships(account, false, &after, PAGE_ROOMS)
+            .room_memberships(account, MembershipFilter::All, &after, PAGE_ROOMS)
             .await?;
         for room in page.iter().filter_map(|one| BareJid::parse(&one.jid).ok()) {
             events.extend(events_for(&hooks, config, &room, &row(account, "none")));

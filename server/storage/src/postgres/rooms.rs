@@ -27,8 +27,9 @@ use super::{Postgres, flag, get, hooks, ids, occupants, scalar};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
-    AccountId, Error, HookEvent, Position, RoomAffiliation, RoomFound, RoomGone, RoomMembership,
-    RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed, Timestamp,
+    AccountId, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound, RoomGone,
+    RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
+    Timestamp,
 };
 
 // The query for the rooms that meet a condition, with the columns that `record` reads.
@@ -506,10 +507,11 @@ impl Rooms for Postgres {
     async fn room_memberships(
         &self,
         jid: &str,
-        only_subscribed: bool,
+        filter: MembershipFilter,
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error> {
+        let only_subscribed = filter == MembershipFilter::Subscribed;
         let statement = sqlx::query(memberships_sql(MEMBERSHIP_PAGE))
             .bind(jid)
             .bind(only_subscribed);

@@ -18,8 +18,9 @@ use super::{Sqlite, all, blob, execute, hooks, optional};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
-    AccountId, Error, HookEvent, Position, RoomAffiliation, RoomFound, RoomGone, RoomMembership,
-    RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed, Timestamp,
+    AccountId, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound, RoomGone,
+    RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
+    Timestamp,
 };
 
 const ROOM: &str = "SELECT id, name, config, subject, public, persistent, created_at FROM room";
@@ -458,11 +459,12 @@ impl Rooms for Sqlite {
     async fn room_memberships(
         &self,
         jid: &str,
-        only_subscribed: bool,
+        filter: MembershipFilter,
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error> {
         let (jid, after) = (jid.to_owned(), after.to_owned());
+        let only_subscribed = filter == MembershipFilter::Subscribed;
         self.read(move |c| {
             let values = params![jid, only_subscribed, after, limit];
             all(c, &memberships_sql(MEMBERSHIP_PAGE), values, membership)

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use eider_core::presence::RoomChange;
-use eider_storage::RoomAffiliation;
+use eider_storage::{MembershipFilter, RoomAffiliation};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::join_all;
 
@@ -130,7 +130,12 @@ pub(super) async fn rooms_of(
             // the rooms to which the user is not subscribed.
             let found = context
                 .storage()
-                .room_memberships(member.bare_str(), false, &after, ROOMS_PER_QUERY)
+                .room_memberships(
+                    member.bare_str(),
+                    MembershipFilter::All,
+                    &after,
+                    ROOMS_PER_QUERY,
+                )
                 .await?;
             has_more = found.len() == ROOMS_PER_QUERY as usize;
             for one in found {

@@ -8,8 +8,8 @@
 //! to store with the change.
 
 use eider_storage::{
-    ArchiveFilter, Direction, Error, PageRequest, RoomAffiliation, RoomFound, RoomGone,
-    RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, RoomsListed,
+    ArchiveFilter, Direction, Error, MembershipFilter, PageRequest, RoomAffiliation, RoomFound,
+    RoomGone, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, RoomsListed,
 };
 
 use super::*;
@@ -342,7 +342,10 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
     s.room_change(room, None, std::slice::from_ref(&subscriber), &[])
         .await
         .unwrap();
-    let all = s.room_memberships(bob, false, "", 9).await.unwrap();
+    let all = s
+        .room_memberships(bob, MembershipFilter::All, "", 9)
+        .await
+        .unwrap();
     assert!(all.iter().map(|one| one.room.id).eq([ids[2], room]));
     assert_eq!(all[1].entry, subscriber);
     assert_eq!((all[1].delivered, all[1].last), (stored[1], stored[2]));
@@ -353,8 +356,11 @@ pub async fn the_rooms_of_an_account(bench: &mut Bench) {
         assert_eq!(found.unwrap().as_ref(), expected);
     }
     // Both the filter for subscriptions and the page after room `a` leave only room `c`.
-    for (only_subscribed, after) in [(true, ""), (false, all[0].jid.as_str())] {
-        let page = s.room_memberships(bob, only_subscribed, after, 1).await;
+    for (filter, after) in [
+        (MembershipFilter::Subscribed, ""),
+        (MembershipFilter::All, all[0].jid.as_str()),
+    ] {
+        let page = s.room_memberships(bob, filter, after, 1).await;
         assert_eq!(page.unwrap(), all[1..]);
     }
     // A replay of the newest `count` messages starts after the returned position.
