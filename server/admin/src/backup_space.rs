@@ -33,7 +33,10 @@ pub(crate) async fn guard<T>(
         error = claim_until_refused(config, &directory, file.path()) => {
             let what = format!("cannot write the backup in {}: {error}", parent.display());
             let hint = "write it to another disk; with -, --uploads or --keep, also name a directory there with --temp-dir";
-            Err(Failure::new(FailureKind::Failed, what).hint(hint))
+            Err(Failure {
+                is_disk_full: true,
+                ..Failure::new(FailureKind::Failed, what).hint(hint)
+            })
         }
         written = backup => Ok(written?),
     }

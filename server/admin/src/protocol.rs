@@ -115,6 +115,9 @@ pub struct Failure {
     pub what: String,
     /// A suggested fix, often a command.
     pub hint: Option<String>,
+    /// Whether a backup has failed for lack of disk space, so that it may succeed in another directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disk_full: bool,
     /// How a database error is reported to an XMPP client. It stays in this process.
     #[serde(skip)]
     pub stanza_error: Option<Box<StanzaError>>,
@@ -129,6 +132,7 @@ impl Failure {
             kind,
             what: what.into(),
             hint: None,
+            is_disk_full: false,
             stanza_error: None,
             has_not_run: false,
         }

@@ -241,7 +241,10 @@ fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
 
 fn cannot_write(target: &Path, error: &io::Error) -> Failure {
     let what = format!("cannot write the backup to {}: {error}", target.display());
-    Failure::new(FailureKind::Failed, what)
+    Failure {
+        is_disk_full: error.kind() == io::ErrorKind::StorageFull,
+        ..Failure::new(FailureKind::Failed, what)
+    }
 }
 
 /// Fails if a server is running with this configuration. `work` names the refused action in the error message.

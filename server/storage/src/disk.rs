@@ -20,8 +20,6 @@ pub const LOW_PERCENT: u32 = 10;
 const COUNTED_BYTES_MAX: u64 = 20 << 30;
 /// Twice what SQLite needs for a full write-ahead log and its checkpoint.
 const KEPT_BYTES_MIN: u64 = 64 * MIB;
-/// The beginning of a refusal's text.
-const REFUSAL: &str = "not enough disk space";
 
 /// The bytes that this process is about to write, by device.
 static CLAIMED: Mutex<BTreeMap<u64, u64>> = Mutex::new(BTreeMap::new());
@@ -127,14 +125,9 @@ pub fn claim(file: &impl AsFd, bytes: u64) -> io::Result<Claim> {
 fn refusal(disk: &Disk, needed: u64) -> io::Error {
     let (needed, free, kept) = (needed.div_ceil(MIB), disk.free / MIB, disk.kept() / MIB);
     let why = format!(
-        "{REFUSAL}: {needed} MiB more are needed, {free} MiB are free, and the last {kept} MiB are kept for messages"
+        "not enough disk space: {needed} MiB more are needed, {free} MiB are free, and the last {kept} MiB are kept for messages"
     );
     io::Error::new(io::ErrorKind::StorageFull, why)
-}
-
-/// Whether an error message, possibly from another process, reports a refused [`claim`].
-pub fn is_refusal(message: &str) -> bool {
-    message.contains(REFUSAL)
 }
 
 /// A file that claims the space for each write. Buffer it, because a claim takes three system calls.
@@ -177,8 +170,9 @@ mod tests {
 
     #[test]
     fn a_refusal_is_recognised_and_a_device_takes_no_space() {
-        let refused = refusal(&disk(1_000, 70), 20 * MIB).to_string();
-        assert!(is_refusal(&refused) && refused.contains("64 MiB are kept"));
+        let refused = refusal(&disk(1_000, 70), 20 * MIB);
+        assert_eq!(refused.kind(), io::ErrorKind::StorageFull);
+        assert!(refused.to_string().contains("64 MiB are kept"));
         assert!(claim(&File::open("/dev/null").unwrap(), u64::MAX).is_ok());
     }
 }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_storage::{BackupFile, disk};
+use eider_storage::BackupFile;
 
 use super::{Backup, Summary, cannot_write, write, write_database};
 use crate::Global;
@@ -16,7 +16,7 @@ pub(super) async fn write_file(
     target: &Path,
 ) -> Result<Summary, Failure> {
     let refused = match copy_to(global, backup, target).await {
-        Err(failure) if backup.temp_dir.is_none() && disk::is_refusal(&failure.what) => failure,
+        Err(failure) if backup.temp_dir.is_none() && failure.is_disk_full => failure,
         result => return result,
     };
 
