@@ -38,7 +38,7 @@ pub use order::Version;
 pub use takeover::Runs;
 
 /// How long each candidate in a takeover gets before the next one in the order tries too.
-pub(crate) const TURN: Duration = Duration::from_secs(1);
+pub(crate) const TAKEOVER_STAGGER: Duration = Duration::from_secs(1);
 /// The timeout for an operation on the Raft store.
 pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before a failed operation is retried.
@@ -188,7 +188,8 @@ impl KeeperElection {
     /// logins on other members wait for the next one.
     pub async fn leave(&self) {
         self.set_leaving();
-        self.write_state(State::Ends, Instant::now() + TURN).await;
+        self.write_state(State::Ends, Instant::now() + TAKEOVER_STAGGER)
+            .await;
     }
 
     /// Gives up the keeper's role, if this run has it. The caller must have finished all its writes.
@@ -337,7 +338,7 @@ impl KeeperElection {
                     KeeperLocation::There(link)
                 };
                 // Check again soon, because the keeper can lose the database without any event here.
-                return (location, TURN);
+                return (location, TAKEOVER_STAGGER);
             }
             // Meanwhile, logins wait for the next keeper.
             self.set_location(KeeperLocation::Nowhere);
@@ -352,7 +353,7 @@ impl KeeperElection {
         let others = up.into_iter().filter(|(_, run)| Some(*run) != keeper);
         let others = others.map(|(member, run)| (duties.version(member), run));
         // Each run that comes earlier in the order gets one turn first.
-        let delay = TURN * order::before(self.own_run, &others.collect::<Vec<_>>());
+        let delay = TAKEOVER_STAGGER * order::before(self.own_run, &others.collect::<Vec<_>>());
         let delay = delay.saturating_sub(since.elapsed());
         if delay.is_zero() && self.take_over(record, revision).await {
             // Check again at once: the next call finds this run in the record, and starts it as the keeper.

@@ -30,13 +30,16 @@ use tokio::time::{Instant, sleep, timeout};
 pub use self::pace::SlotWork;
 pub use self::serving::Serving;
 use self::state::{HandoverState, HomeHealth, LocalState};
-use crate::keeper::{KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
+use crate::keeper::{
+    KeeperDuties, KeeperElection, RETRY, STORE_TIMEOUT, TAKEOVER_STAGGER, spawn_essential,
+};
 use crate::keeper_record::{KeeperLocation, State};
 use crate::placement::{ClusterSnapshot, LiveRun};
 use crate::slot_table::{KEEPERS, KEY, Table};
 
-/// A takeover proceeds in *turns* of one second (`TURN`). For this many turns after a home fails, only a slot's successor may
-/// take the slot, because it has the mirrors. In each later turn, one more run may take it, in the slot's order of candidates.
+/// A takeover proceeds in *turns* of one second (`TAKEOVER_STAGGER`). For this many turns after a home fails, only a slot's
+/// successor may take the slot, because it has the mirrors. In each later turn, one more run may take it, in the slot's order of
+/// candidates.
 const SUCCESSOR_TURNS: usize = 3;
 
 /// Opens, takes over and gives away the slots of one run.
@@ -194,7 +197,7 @@ impl Rebalancer {
                 () = self.wake_follow.notified() => continue,
                 // The keeper, the live members or the links have changed.
                 () = self.election.wake_follow.notified() => continue,
-                () = sleep(TURN) => continue,
+                () = sleep(TAKEOVER_STAGGER) => continue,
             };
             match event {
                 Some(Event::Resync { at }) => watch.resume(at),
@@ -266,7 +269,7 @@ impl Rebalancer {
     /// Takes over the slots of failed runs.
     async fn take_over_failed(self: Arc<Self>) {
         loop {
-            let mut pause = TURN;
+            let mut pause = TAKEOVER_STAGGER;
             if let Some(snapshot) = self.snapshot().filter(|_| !self.election.is_leaving()) {
                 let homes = snapshot.table.runs();
                 self.failed_since
@@ -309,7 +312,7 @@ impl Rebalancer {
             .lock()
             .entry(run)
             .or_insert_with(Instant::now);
-        let turns = (since.elapsed().as_millis() / TURN.as_millis()) as usize;
+        let turns = (since.elapsed().as_millis() / TAKEOVER_STAGGER.as_millis()) as usize;
         if self.claimable(snapshot, run, turns).is_empty() {
             return true;
         }
@@ -410,7 +413,7 @@ impl Rebalancer {
         let has_left = |snapshot: ClusterSnapshot| snapshot.table.leaving.contains(&self.run);
         if self.snapshot().is_some_and(has_left) {
             let mark_fenced = |table: &mut Table| _ = table.fenced.insert(self.run);
-            self.change(TURN, mark_fenced).await;
+            self.change(TAKEOVER_STAGGER, mark_fenced).await;
         }
     }
 }

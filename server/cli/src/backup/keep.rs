@@ -1,4 +1,4 @@
-//! What only a scheduled backup does, which is one with `--keep`: it deletes older backups, and reports its outcome.
+//! Rotation and reporting for `eider backup --keep`.
 
 use std::path::{Path, PathBuf};
 

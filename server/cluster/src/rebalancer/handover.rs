@@ -12,7 +12,7 @@ use super::busy::BusySlots;
 use super::pace::Pace;
 use super::precedence::{Precedence, slots_ahead};
 use super::state::{BatchOutcome, HandoverState};
-use crate::keeper::{RETRY, STORE_TIMEOUT, TURN};
+use crate::keeper::{RETRY, STORE_TIMEOUT, TAKEOVER_STAGGER};
 use crate::placement::ClusterSnapshot;
 use crate::slot_table::{KEEPERS, Table};
 
@@ -56,7 +56,10 @@ impl Rebalancer {
             };
             // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
             // applied.
-            if timeout(time_limit + TURN, giving_away).await.is_err() {
+            if timeout(time_limit + TAKEOVER_STAGGER, giving_away)
+                .await
+                .is_err()
+            {
                 tracing::warn!(
                     "timed out moving slots; other members will take them over after this one exits"
                 );
@@ -135,7 +138,7 @@ impl Rebalancer {
                 ms,
                 "slots are too busy to move; retrying later"
             );
-            sleep(TURN).await;
+            sleep(TAKEOVER_STAGGER).await;
             return BatchOutcome::NotMoved;
         }
 

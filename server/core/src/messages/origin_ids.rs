@@ -104,7 +104,7 @@ impl OriginIds {
         Some(self.hash(id))
     }
 
-    /// Has the origin-ids of an owner read, unless they are known. `bare` is its address.
+    /// Queues a background read of this archive's origin-ids, unless they are cached. `bare` is the owner's address.
     pub fn prepare(&self, owner: AccountId, bare: &str) {
         self.prepare_in(&mut self.state.lock(), owner, bare);
     }
