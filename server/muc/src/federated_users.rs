@@ -65,7 +65,9 @@ impl Task {
         // `Behind` normally marks a client that is catching up. Here it stops further broadcasts to the client, and prevents a
         // second removal.
         room.set_delivery_state(client.key, DeliveryState::Behind(room.live_position()));
-        let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
+        let shared = self.shared.clone();
+        let jid = self.jid.clone();
+        let client = client.clone();
         tasks::spawn(async move {
             let has_space = shared
                 .closing

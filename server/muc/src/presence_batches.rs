@@ -78,7 +78,8 @@ impl Task {
         let is_in_cluster = self.shared.sessions.peers.is_member();
         let sender = |job: &Job| job.input().map(|input| input.from.full.clone());
         let mut senders = HashSet::from([sender(&first)]);
-        let (mut presences, mut queries) = (vec![first], Vec::new());
+        let mut presences = vec![first];
+        let mut queries = Vec::new();
 
         while presences.len() + queries.len() < BATCH_MAX
             && self.deferred_job.is_none()

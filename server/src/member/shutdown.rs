@@ -38,7 +38,8 @@ impl Member {
         let began = Instant::now();
         // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
         let no_majority = CancellationToken::new();
-        let (watched, cancel) = (store.clone(), no_majority.clone());
+        let watched = store.clone();
+        let cancel = no_majority.clone();
         let watching = tasks::spawn(async move {
             watched.majority_lost().await;
             tracing::info!("no majority is left: this member is stopping without a handover");

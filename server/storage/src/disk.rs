@@ -123,7 +123,9 @@ pub fn claim(file: &impl AsFd, bytes: u64) -> io::Result<Claim> {
 }
 
 fn refusal(disk: &Disk, needed: u64) -> io::Error {
-    let (needed, free, kept) = (needed.div_ceil(MIB), disk.free / MIB, disk.kept() / MIB);
+    let needed = needed.div_ceil(MIB);
+    let free = disk.free / MIB;
+    let kept = disk.kept() / MIB;
     let why = format!(
         "not enough disk space: {needed} MiB more are needed, {free} MiB are free, and the last {kept} MiB are kept for messages"
     );

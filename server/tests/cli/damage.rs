@@ -50,10 +50,8 @@ fn damage_is_reported_until_the_file_is_salvaged() {
     let dir = with_alerts("damage", "");
     dir.json(&["user", "add", "anna@localhost"], "pencil\n");
     // In the schema, a table's first page follows its type and names. The server does not read this table when it starts.
-    let (database, entry) = (
-        dir.path.join("data/eider.sqlite"),
-        b"tableprivate_xmlprivate_xml",
-    );
+    let database = dir.path.join("data/eider.sqlite");
+    let entry = b"tableprivate_xmlprivate_xml";
     let mut bytes = std::fs::read(&database).unwrap();
     let at = bytes.windows(entry.len()).position(|one| one == entry);
     let page = usize::from(bytes[at.unwrap() + entry.len()]) - 1;

@@ -13,7 +13,8 @@ pub(crate) const ATTRIBUTE: &str = "eider-etag";
 pub(crate) fn apply(result: Element, known: &str) -> Element {
     let tag = hex(&digest(&SHA256, result.to_xml().as_bytes()).as_ref()[..12]);
     if tag == known {
-        let (name, namespace) = (result.name().to_owned(), result.ns().to_owned());
+        let name = result.name().to_owned();
+        let namespace = result.ns().to_owned();
         return Element::new(name, namespace).with_attr(ATTRIBUTE, tag);
     }
     result.with_attr(ATTRIBUTE, tag)

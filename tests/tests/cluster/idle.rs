@@ -33,7 +33,8 @@ async fn members_ask_the_database_only_about_a_suspect() -> Result<()> {
     let cluster = block_in_place(|| Cluster::start_on(database.clone(), 3, ""))?;
 
     // Members are suspects while they start, so the count begins again after each query.
-    let (mut queries, mut quiet_since) = (0, 0);
+    let mut queries = 0;
+    let mut quiet_since = 0;
     until(
         "twelve health checks without a query about a member",
         async || {

@@ -58,7 +58,8 @@ pub(super) fn resolve(table: &Table, columns: &mut Vec<MappedColumn>) -> Option<
 /// The first column outside a set that has names too, by its heading or, if that is unknown, by its cells.
 fn other_names(table: &Table, set: &str) -> Option<usize> {
     (0..table.upper.len()).find(|&index| {
-        let (upper, lower) = (table.upper_heading(index), table.header.cell(index));
+        let upper = table.upper_heading(index);
+        let lower = table.header.cell(index);
         if upper == set {
             return false;
         }

@@ -10,7 +10,8 @@ use super::archive;
 
 /// The SHA-256 hash of all that is left to read.
 pub fn hash_of(from: &mut dyn Read) -> io::Result<Vec<u8>> {
-    let (mut hash, mut buffer) = (digest::Context::new(&digest::SHA256), vec![0; 1 << 16]);
+    let mut hash = digest::Context::new(&digest::SHA256);
+    let mut buffer = vec![0; 1 << 16];
     loop {
         match from.read(&mut buffer)? {
             0 => return Ok(hash.finish().as_ref().to_vec()),

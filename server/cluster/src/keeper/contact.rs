@@ -46,7 +46,8 @@ impl KeeperElection {
 
     /// Keeps this run's report true. It writes only when contact is lost or gained.
     pub(super) async fn report_contact(self: Arc<Self>, duties: Arc<dyn KeeperDuties>) {
-        let (key, owner) = (key(self.own_run), Some(self.own_run));
+        let key = key(self.own_run);
+        let owner = Some(self.own_run);
         loop {
             let report = current_report(&*duties);
             let last_sent = std::mem::replace(&mut *self.contact_report.lock(), report.clone());

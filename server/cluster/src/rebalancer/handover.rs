@@ -130,7 +130,8 @@ impl Rebalancer {
         let time_limit = busy.close_timeout(&batch.slots, self.election.is_leaving());
         let closed = self.hand_over(&batch.slots, time_limit).await;
         busy.record(&batch.slots, &closed);
-        let (slots, stayed) = (closed.len(), batch.slots.len() - closed.len());
+        let slots = closed.len();
+        let stayed = batch.slots.len() - closed.len();
         if closed.is_empty() {
             let ms = began.elapsed().as_millis() as u64;
             tracing::warn!(
@@ -153,7 +154,8 @@ impl Rebalancer {
             // A slot is busiest when it has just reopened, because its waiting messages arrive then.
             rest = rest.max(RETRY);
         }
-        let (work, ms) = (batch.work, began.elapsed().as_millis() as u64);
+        let work = batch.work;
+        let ms = began.elapsed().as_millis() as u64;
         tracing::info!(
             slots,
             busy = stayed,
@@ -206,7 +208,8 @@ impl Rebalancer {
         wanted: Vec<(Slot, Run)>,
         served: &Slots,
     ) -> (Slots, Vec<Slot>) {
-        let (mut kept_here, mut movable) = (Slots::new(), Vec::new());
+        let mut kept_here = Slots::new();
+        let mut movable = Vec::new();
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
             match self.target(snapshot, entry) {
                 Some(target) if target == self.run => _ = kept_here.insert(slot),

@@ -129,7 +129,8 @@ mod tests {
     fn shutdown_pauses(sessions_per_slot: usize) -> Vec<Duration> {
         let slots = Slot::of_names().take(1_000);
         let mut work: SlotWork = slots.map(|slot| (slot, sessions_per_slot)).collect();
-        let (mut pace, mut pauses) = (Pace::default(), Vec::new());
+        let mut pace = Pace::default();
+        let mut pauses = Vec::new();
         while !work.is_empty() {
             let slots: Vec<Slot> = work.keys().copied().collect();
             let time_left = Duration::from_secs(10).saturating_sub(pauses.iter().sum());

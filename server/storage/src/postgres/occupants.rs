@@ -64,7 +64,9 @@ struct Change {
 }
 
 async fn write(connection: &mut PooledConnection, changes: &[Change]) -> Result<(), Error> {
-    let (mut rows, mut removed_from, mut removed) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut removed_from = Vec::new();
+    let mut removed = Vec::new();
     for change in changes {
         rows.extend(change.changed.iter().map(|new| (change.room, new)));
         removed_from.extend(change.removed.iter().map(|_| change.room.0));

@@ -145,7 +145,8 @@ async fn foreign_owners(pooled: &mut PooledConnection, role: &Role) -> Result<Ve
     let mut found = Vec::new();
     for row in pooled.all(statement).await? {
         let owner: String = get(&row, 0)?;
-        let (owner_id, schema_id): (i64, i64) = (get(&row, 1)?, get(&row, 2)?);
+        let owner_id: i64 = get(&row, 1)?;
+        let schema_id: i64 = get(&row, 2)?;
         let schema: String = get(&row, 3)?;
         let new_owner = get::<String>(&row, 4)?.replace('\'', "''");
         // `REASSIGN OWNED` refuses the first superuser, and would also take other databases. Sequences come after their tables.

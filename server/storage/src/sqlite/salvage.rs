@@ -35,7 +35,8 @@ const RECONCILE: &str = "
 /// # Errors
 /// If `target` exists or cannot be written, or if no table can be found in the database.
 pub async fn salvage(database: &Path, target: &Path) -> Result<Vec<TableCount>, Error> {
-    let (database, target) = (database.to_owned(), target.to_owned());
+    let database = database.to_owned();
+    let target = target.to_owned();
     tokio::task::spawn_blocking(move || run(&database, &target))
         .await
         .map_err(|e| Error::Other(e.to_string()))?
@@ -193,7 +194,8 @@ fn save_table(
     let Some(root) = roots.get(name) else {
         return Ok(vec![format!("{name}: the table cannot be found")]);
     };
-    let (layout, mut invalid) = (Layout::of(saved, name)?, 0_u64);
+    let layout = Layout::of(saved, name)?;
+    let mut invalid = 0_u64;
     let losses = source.visit(*root, |record| {
         invalid += u64::from(!layout.insert(saved, table, record)?);
         Ok::<(), Error>(())

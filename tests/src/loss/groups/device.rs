@@ -125,7 +125,8 @@ impl Device {
             carbons: false,
             priority: None,
         };
-        let (endpoints, old) = (&self.site.endpoints[member], session.management.as_ref());
+        let endpoints = &self.site.endpoints[member];
+        let old = session.management.as_ref();
         let channel = channel::open(endpoints, self.account, &options, old).await?;
         self.note(&format!("is connected to member {member}"));
         session.logged_in_at = Some(Instant::now());

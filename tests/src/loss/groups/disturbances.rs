@@ -82,7 +82,9 @@ impl Disturber {
 
     /// Goes through all kinds in a random order until `time` is up, but at least once. Returns the number of disturbances.
     pub async fn run(&self, site: &Site, time: Duration) -> Result<usize> {
-        let (began, mut count, mut round) = (Instant::now(), 0, Vec::new());
+        let began = Instant::now();
+        let mut count = 0;
+        let mut round = Vec::new();
         sleep(CALM).await;
 
         while count < self.kinds.len() || began.elapsed() < time {
@@ -104,7 +106,8 @@ impl Disturber {
     }
 
     async fn disturb(&self, site: &Site, kind: Disturbance, member: usize) -> Result<()> {
-        let (cluster, timeline) = (&self.cluster, &site.timeline);
+        let cluster = &self.cluster;
+        let timeline = &site.timeline;
         self.reseed(member);
         match kind {
             Disturbance::Stop => {
@@ -133,10 +136,8 @@ impl Disturber {
 
     /// Pins rooms and accounts to a member, each for some of these milliseconds.
     async fn pin(&self, site: &Site, member: usize, millis: std::ops::Range<u64>) -> Result<()> {
-        let (id, server) = (
-            self.cluster.id_of(member).await?,
-            &self.cluster.members[member],
-        );
+        let id = self.cluster.id_of(member).await?;
+        let server = &self.cluster.members[member];
         let pin = async |name: String| {
             let time = millis.start + self.random.below(millis.end - millis.start);
             let pin = ["cluster", "pin", &name, &id].map(str::to_owned);

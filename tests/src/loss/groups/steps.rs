@@ -154,7 +154,8 @@ impl Group {
     }
 
     fn is_possible(&self, step: Step, device: usize) -> bool {
-        let (model, expected) = (&self.model, &self.model.devices[device]);
+        let model = &self.model;
+        let expected = &self.model.devices[device];
         let role = expected.visit.as_ref().map(|(_, shown)| &shown.role[..]);
         let is_active = expected.is_online && !expected.is_inactive;
         // The mute of a visitor would outlast the visit, and restricts its presence.
@@ -186,7 +187,8 @@ impl Group {
         match step {
             Step::Join => self.join(device),
             Step::Leave => {
-                let (id, to) = (self.unique("presence"), self.address(device));
+                let id = self.unique("presence");
+                let to = self.address(device);
                 self.depart(device);
                 self.send(
                     device,
@@ -229,7 +231,8 @@ impl Group {
             }
             Step::Block => self.block_briefly().await?,
             Step::Publish => {
-                let (id, is_transient) = (self.publish(), true);
+                let id = self.publish();
+                let is_transient = true;
                 let awaited = &mut self.model.devices[GUEST].awaited;
                 awaited.push(Awaited { id, is_transient });
             }
@@ -343,7 +346,8 @@ impl Group {
     }
 
     fn rename(&mut self, device: usize) {
-        let (old, new) = (self.nick(device), self.new_nick(device));
+        let old = self.nick(device);
+        let new = self.new_nick(device);
         if old != new {
             self.announce(&view::departure(&old));
             let shown = self.shown(device).clone();
@@ -366,7 +370,8 @@ impl Group {
     }
 
     fn change_subject(&mut self) {
-        let (subject, room) = (self.unique("subject"), &self.room);
+        let subject = self.unique("subject");
+        let room = &self.room;
         self.announce(&view::subject_change(&subject));
         let message = format!(
             "<message type='groupchat' id='{subject}' to='{room}'><subject>{subject}</subject></message>"

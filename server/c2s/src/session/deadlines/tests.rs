@@ -62,7 +62,8 @@ impl State {
 
     /// Applies one word of a row.
     fn set(&mut self, word: &str) {
-        let (start, now) = (self.start, self.now);
+        let start = self.start;
+        let now = self.now;
         match word {
             "silent" => self.stream().last_read = start,
             "unprobed" => self.stream().probe_interval = Duration::ZERO,

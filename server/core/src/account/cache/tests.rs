@@ -125,7 +125,8 @@ fn bare(text: &str) -> BareJid {
 #[tokio::test]
 async fn a_load_in_progress_does_not_outlast_an_invalidation() {
     let world = World::new("in-progress").await;
-    let (cache, anna) = (&world.cache, bare(ANNA));
+    let cache = &world.cache;
+    let anna = bare(ANNA);
     let invalidations: [fn(&AccountCache); 4] = [
         |cache| cache.forget(ANNA),
         |cache| cache.forget_where(|name| name == ANNA),

@@ -66,7 +66,8 @@ impl Home {
         let created = storage.account_create("h", "a", &no_keys, Timestamp(0), &[]);
         let owner = created.await.expect("a new account");
 
-        let (deliver, metrics) = (Arc::new(NoRecipients), Arc::new(Metrics::new()));
+        let deliver = Arc::new(NoRecipients);
+        let metrics = Arc::new(Metrics::new());
         let (writer, task) = Writer::new(storage.clone(), deliver, metrics, 1_000, 1_000_000);
         tokio::spawn(task.run());
         Home {

@@ -49,7 +49,8 @@ mod tests {
 
     /// The handshakes in one second of an endless crowd, after the burst.
     fn rate(threads: usize, lag_ms: u64) -> u32 {
-        let (began, lag) = (Instant::now(), Duration::from_millis(lag_ms));
+        let began = Instant::now();
+        let lag = Duration::from_millis(lag_ms);
         let mut handshakes = Handshakes::new(threads, began);
         let mut count = 0;
         for ms in 0..=1_001 {

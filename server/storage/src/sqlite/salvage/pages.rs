@@ -145,7 +145,8 @@ impl PageFile {
         root: u32,
         mut each: impl FnMut(Record) -> Result<(), E>,
     ) -> Result<Losses, E> {
-        let (mut waiting, mut losses) = (vec![root], Losses::default());
+        let mut waiting = vec![root];
+        let mut losses = Losses::default();
         // Damaged pointers can form a cycle.
         let mut seen = HashSet::new();
         while let Some(number) = waiting.pop() {
@@ -267,7 +268,8 @@ impl PageFile {
         };
 
         let mut payload = cell.get(..local)?.to_vec();
-        let (mut next, mut seen) = (u32_at(cell, local)?, HashSet::new());
+        let mut next = u32_at(cell, local)?;
+        let mut seen = HashSet::new();
         while payload.len() < size && seen.insert(next) {
             let page = self.read(next)?;
             let length = (size - payload.len()).min(usable - 4);

@@ -38,7 +38,8 @@ fn bad_page(seed: u64, bytes: usize) -> Vec<u8> {
 /// Overwrites a page, which is counted from 0, and returns its former content.
 fn replace_page(path: &Path, page: usize, content: &[u8]) -> Vec<u8> {
     let file = File::options().read(true).write(true).open(path).unwrap();
-    let (mut former, offset) = (vec![0; content.len()], (page * content.len()) as u64);
+    let mut former = vec![0; content.len()];
+    let offset = (page * content.len()) as u64;
     file.read_exact_at(&mut former, offset).unwrap();
     file.write_all_at(content, offset).unwrap();
     former
@@ -56,7 +57,8 @@ fn sqlite(path: &Path) -> Config {
 
 /// Checks the backup and the report of a damaged file, and then follows the manual. Returns the restored database's counts.
 async fn report_and_salvage(directory: &Directory, intact: &[TableCount]) -> Vec<TableCount> {
-    let (path, salvaged) = (directory.file("eider.db"), directory.file("salvaged"));
+    let path = directory.file("eider.db");
+    let salvaged = directory.file("salvaged");
     let config = sqlite(&path);
     match eider_storage::open(&config).await {
         Err(error) => assert!(matches!(error, Error::Corrupt(_)), "{error}"),
@@ -176,7 +178,8 @@ async fn in_the_main_database() {
     for seed in seeds() {
         let mut twins = Twins::start().await;
         twins.postgres.storage.close().await;
-        let (config, file) = (postgres(&twins, &[]), twins.directory.join("backup"));
+        let config = postgres(&twins, &[]);
+        let file = twins.directory.join("backup");
         let table = ["account", "archive", "message"][seed as usize % 3];
         let page = TablePage::choose(&twins, "main", table, seed);
         let former = page.replace(&mut twins, &bad_page(seed, POSTGRES_PAGE_BYTES));
