@@ -42,9 +42,9 @@ use crate::waiting::until;
 const PASSWORD: &str = "compat-pass-1";
 /// The join secret of the stored clusters.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-/// The member records of 0.1.0, 0.2.0 and 0.3.0, without the fields that describe the machine. The first byte is the record's
+/// The member records of 0.1.0 to 0.4.0, without the fields that describe the machine. The first byte is the record's
 /// format version. They count as unsupported because their feature `level` is missing or too low.
-const UNSUPPORTED_RECORDS: [&str; 3] = [
+const UNSUPPORTED_RECORDS: [&str; 4] = [
     concat!(
         "\x01",
         r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"client_address":null}}"#
@@ -59,9 +59,16 @@ const UNSUPPORTED_RECORDS: [&str; 3] = [
         r#"{"version":"0.3.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
         r#""takes_vote":true,"level":3,"client_address":null},"archive_databases":[]}"#
     ),
+    RECORD_OF_0_4,
 ];
+/// Only this record reveals a member of 0.4.0, whose schema is that of 0.5.0.
+const RECORD_OF_0_4: &str = concat!(
+    "\x01",
+    r#"{"version":"0.4.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
+    r#""takes_vote":true,"level":4,"client_address":null},"archive_databases":[]}"#
+);
 const REFUSAL: &str = "is too old to run beside this version: a rolling upgrade cannot skip a release, \
-    so first upgrade every member to 0.4.0, or stop all members and then start this version";
+    so first upgrade every member to 0.5.0, or stop all members and then start this version";
 /// The port in the URL of the stored hook `crm`. `free_port` never returns it.
 const HOOK_PORT: u16 = 14_911;
 /// The offset of the length field in a Raft log segment.
@@ -444,6 +451,22 @@ async fn refuses_beside(url: &str, record: &'static str) -> Result<()> {
     ensure!(refusal.contains(REFUSAL), "{refusal}");
     connected.close().await;
     old.end().await;
+    Ok(())
+}
+
+/// The record of a stopped member lasts until its lease expires, which can be after the others have started with this version.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unsupported_member_that_has_stopped_keeps_nobody_from_starting() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("stopped")?;
+    let port = free_port()?;
+    let first = Server::start(Kind::Eider, &member_options(&url, port))?;
+    let old = Peer::start(Some((Ipv4Addr::LOCALHOST, port).into()), JOIN_SECRET).await?;
+    old.publish(RECORD_OF_0_4).await?;
+    old.end().await;
+
+    let second = Server::start(Kind::Eider, &member_options(&url, free_port()?))?;
+    ensure!(!first.has_ended()? && !second.has_ended()?);
     Ok(())
 }
 
