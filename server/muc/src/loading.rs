@@ -234,14 +234,7 @@ impl Task {
         );
         let live = room.live_position();
         for (client, stored) in readmitted {
-            let read_position = ReadPosition {
-                position: stored.sent_up_to.0,
-                step: if stored.knows_occupants {
-                    live.step
-                } else {
-                    Step::NONE
-                },
-            };
+            let read_position = ReadPosition::of_stored(stored, live);
             let is_waiting = !stored.knows_occupants && client.is_awake();
             if let Some(address) = room
                 .occupants

@@ -15,7 +15,7 @@
 use std::collections::VecDeque;
 
 use eider_core::sessions::step::Step;
-use eider_storage::{Position, Timestamp};
+use eider_storage::{Position, RoomOccupant, Timestamp};
 use eider_xmpp::payload::muc::{Role, user};
 use eider_xmpp::stanza::{Kind, Stanza};
 use smallvec::SmallVec;
@@ -38,6 +38,21 @@ pub struct ReadPosition {
     pub position: i64,
     /// The number of the last broadcast. Each broadcast is one step, whether or not it is archived.
     pub step: Step,
+}
+
+impl ReadPosition {
+    /// The position of a stored client in a room that has just been loaded at `live`.
+    pub fn of_stored(client: &RoomOccupant, live: ReadPosition) -> ReadPosition {
+        let step = if client.knows_occupants {
+            live.step
+        } else {
+            Step::NONE
+        };
+        ReadPosition {
+            position: client.sent_up_to.0,
+            step,
+        }
+    }
 }
 
 /// Whether a client gets broadcasts as they happen.

@@ -1,8 +1,8 @@
 //! The steps of a room's recent broadcasts, which are stored with its occupants. A room that is loaded again can therefore send
 //! each client exactly what it has missed. Only the last step of each *topic* is stored: a nickname, the subject, or the settings.
 //!
-//! A topic is a row of the occupant list, with its step in place of an archive position. A list that Eider 0.4.0 has stored
-//! has such rows only for departures, and without a step.
+//! A topic is a row of the occupant list, with its step in place of an archive position. A list that Eider 0.4.0 has
+//! stored has such rows only for departures, and without a step.
 
 use std::collections::BTreeMap;
 
