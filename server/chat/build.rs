@@ -1,9 +1,4 @@
-//! Links and compresses the web clients in `web/`, and writes the table of files that `src/embedded.rs` includes.
-
-#[path = "src/link.rs"]
-mod link;
-#[path = "src/scan.rs"]
-mod scan;
+//! Compresses the web clients in `web/`, and writes the table of files that `src/embedded.rs` includes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,14 +6,15 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use flate2::Compression;
 use flate2::write::GzEncoder;
-
-use crate::link::version;
+use flate2::{Compression, Crc};
 
 const WEB: &str = "../../web";
 /// The endings of the files in `web/chat` that are served as they are.
 const ASSETS: [&str; 5] = [".json", ".png", ".svg", "LICENSES", "worker.js"];
+const PAGE: &str = "index.html";
+/// The page's script and style sheet, whose URLs are released. They get a checksum as a query instead of a hash in the name.
+const ENTRY_POINTS: [&str; 2] = ["main.js", "main.css"];
 
 /// The content of each file, by its path below `/chat/`.
 type Files = BTreeMap<String, Vec<u8>>;
@@ -33,7 +29,7 @@ fn main() -> io::Result<()> {
     files.retain(|name, _| ASSETS.iter().any(|ending| name.ends_with(ending)));
     files.extend(read_all(&web.join("converse"), "")?);
     files.retain(|name, _| !name.ends_with(".md"));
-    files.insert("classic.html".to_owned(), files["index.html"].clone());
+    files.insert("classic.html".to_owned(), files[PAGE].clone());
     let vendored = read_all(&web.join("client/vendor"), "client/vendor/")?;
     files.extend(
         vendored
@@ -41,8 +37,13 @@ fn main() -> io::Result<()> {
             .filter(|(name, _)| name.ends_with("LICENSES")),
     );
 
-    files.extend(link_page().map_err(io::Error::other)?);
-    write_table(&files)
+    // `web/bundle/build` writes this directory. It is committed, so that this build needs no Node.js.
+    let mut bundle = read_all(&web.join("chat/dist"), "")?;
+    add_versions(&mut bundle)?;
+    let mut hashed: Vec<String> = bundle.keys().cloned().collect();
+    hashed.retain(|name| name != PAGE && !ENTRY_POINTS.contains(&name.as_str()));
+    files.extend(bundle);
+    write_table(&files, &hashed)
 }
 
 fn read_all(directory: &Path, prefix: &str) -> io::Result<Files> {
@@ -61,30 +62,25 @@ fn read_all(directory: &Path, prefix: &str) -> io::Result<Files> {
     Ok(files)
 }
 
-fn read_source(path: &str) -> Result<String, String> {
-    fs::read_to_string(Path::new(WEB).join(path)).map_err(|error| format!("{path}: {error}"))
+/// A checksum of a file's content.
+fn version(content: &[u8]) -> String {
+    let mut checksum = Crc::new();
+    checksum.update(content);
+    format!("{:08x}{:08x}", checksum.sum(), content.len())
 }
 
-fn link_page() -> Result<Files, String> {
-    let mut html = read_source("chat/index.html")?;
-    let scripts = link::scripts("chat/main.js", &read_source)?;
-    let styles = link::styles("chat/main.css", &read_source)?;
-
-    let mut files = Files::new();
-    if let Some((name, content)) = scripts.on_demand {
-        files.insert(name, content.into_bytes());
-    }
-    let main = scan::compact(&scripts.main)?;
-    for (name, content) in [("main.js", main), ("main.css", styles)] {
-        let versioned = format!("\"{name}?v={}\"", version(content.as_bytes()));
+/// Adds each entry point's version to its URL in the page, so that browsers may cache it.
+fn add_versions(bundle: &mut Files) -> io::Result<()> {
+    let mut html = String::from_utf8(bundle[PAGE].clone()).map_err(io::Error::other)?;
+    for name in ENTRY_POINTS {
+        let versioned = format!("\"{name}?v={}\"", version(&bundle[name]));
         html = html.replace(&format!("\"{name}\""), &versioned);
-        files.insert(name.to_owned(), content.into_bytes());
     }
-    files.insert("index.html".to_owned(), html.into_bytes());
-    Ok(files)
+    bundle.insert(PAGE.to_owned(), html.into_bytes());
+    Ok(())
 }
 
-fn write_table(files: &Files) -> io::Result<()> {
+fn write_table(files: &Files, hashed: &[String]) -> io::Result<()> {
     let out = std::env::var_os("OUT_DIR").map(PathBuf::from);
     let out = out.ok_or_else(|| io::Error::other("cargo sets OUT_DIR"))?;
 
@@ -96,9 +92,10 @@ fn write_table(files: &Files) -> io::Result<()> {
         encoder.finish()?;
 
         let version = version(content);
+        let is_hashed = hashed.contains(name);
         let line = writeln!(
             table,
-            "File {{ name: {name:?}, version: {version:?}, gzipped: include_bytes!({packed:?}) }},"
+            "File {{ name: {name:?}, version: {version:?}, is_hashed: {is_hashed}, gzipped: include_bytes!({packed:?}) }},"
         );
         line.map_err(io::Error::other)?;
     }

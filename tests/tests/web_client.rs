@@ -1,5 +1,7 @@
 //! Tests which client `/chat` serves, and how browsers may cache it. `tests/clients` runs the clients themselves.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};
 
@@ -19,7 +21,7 @@ async fn only_the_current_version_of_the_script_is_immutable() -> Result<()> {
     ensure!(page.contains("cache-control: no-cache"), "{page}");
 
     let script = page.split('"').find(|url| url.starts_with("main.js?v="));
-    let script = script.context("web/chat was not linked; see the build's warning")?;
+    let script = script.context("the page names no version of its script")?;
     ensure!(
         get(&server, script)
             .await?
@@ -48,23 +50,64 @@ async fn only_the_current_version_of_the_script_is_immutable() -> Result<()> {
     Ok(())
 }
 
+/// The file names that follow `prefix` in a page or a minified script.
+fn names_after<'a>(text: &'a str, prefix: &str) -> BTreeSet<&'a str> {
+    let rests = text.split(prefix).skip(1);
+    rests.filter_map(|rest| rest.split('"').next()).collect()
+}
+
+fn static_imports(script: &str) -> BTreeSet<&str> {
+    let mut names = names_after(script, "from\"./");
+    names.extend(names_after(script, "import\"./"));
+    names
+}
+
 #[tokio::test]
-async fn encryption_is_a_second_script_that_may_use_webassembly() -> Result<()> {
+async fn the_page_preloads_its_chunks_and_they_are_immutable() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let page = get(&server, "").await?;
+    let main = get(&server, "main.js").await?;
+    let preloaded = names_after(&page, "rel=\"modulepreload\" href=\"");
+    ensure!(!preloaded.is_empty(), "{page}");
+    ensure!(preloaded == static_imports(&main), "{page}");
+
+    for name in &preloaded {
+        let chunk = get(&server, name).await?;
+        ensure!(chunk.contains("max-age=31536000, immutable"), "{name}");
+        // Another import would cost a round trip, and one of `main.js` would run it a second time.
+        ensure!(static_imports(&chunk).is_subset(&preloaded), "{name}");
+    }
+
+    let of_another_version = get(&server, "chunk-AAAAAAAA.js").await?;
+    ensure!(of_another_version.starts_with("HTTP/1.0 404"));
+    ensure!(of_another_version.contains("cache-control: no-cache"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn encryption_loads_on_demand_and_may_use_webassembly() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     ensure!(get(&server, "").await?.contains("'wasm-unsafe-eval'"));
 
     let main = get(&server, "main.js").await?;
+    let mut first_load = main.clone();
+    for name in static_imports(&main) {
+        first_load.push_str(&get(&server, name).await?);
+    }
     ensure!(
-        !main.contains("WebAssembly.instantiate("),
-        "the first script has OMEMO"
+        !first_load.contains("WebAssembly.instantiate("),
+        "the first load has OMEMO"
     );
-    let (_, rest) = main
-        .split_once("import('./")
-        .context("nothing is loaded on demand")?;
-    let (name, _) = rest.split_once('\'').context("no file name")?;
-    let second = get(&server, name).await?;
-    ensure!(second.contains("max-age=31536000, immutable"), "{name}");
-    ensure!(second.contains("WebAssembly.instantiate(") && !second.contains("class ChatError"));
+
+    let name = names_after(&first_load, "import(\"./")
+        .into_iter()
+        .find(|name| name.starts_with("encryption-"))
+        .context("encryption is not loaded on demand")?;
+    let encryption = get(&server, name).await?;
+    ensure!(encryption.contains("max-age=31536000, immutable"), "{name}");
+    ensure!(encryption.contains("WebAssembly.instantiate("));
+    // A second copy of the library's error class would break `instanceof`.
+    ensure!(first_load.contains("\"ChatError\"") && !encryption.contains("\"ChatError\""));
     Ok(())
 }
 

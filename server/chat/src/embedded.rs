@@ -12,6 +12,8 @@ struct File {
     name: &'static str,
     /// A checksum of the content.
     version: &'static str,
+    /// Whether the name has a hash of the content, so that no version of Eider serves anything else under it.
+    is_hashed: bool,
     gzipped: &'static [u8],
 }
 
@@ -44,7 +46,7 @@ pub fn serve(name: &str, request: &Request) -> Response {
         .uri()
         .query()
         .and_then(|query| query.strip_prefix("v="));
-    let caching = if wanted == Some(file.version) || name.contains(file.version) {
+    let caching = if file.is_hashed || wanted == Some(file.version) {
         "max-age=31536000, immutable"
     } else {
         "no-cache"

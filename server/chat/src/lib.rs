@@ -3,10 +3,6 @@
 //! Only the binary depends on this crate, so that an edit in `web/` rebuilds little.
 
 mod embedded;
-#[cfg(test)]
-mod link;
-#[cfg(test)]
-mod scan;
 
 use std::path::{Path, PathBuf};
 
