@@ -1,0 +1,512 @@
+// The public API. The modules in src/ are type-checked against this file.
+
+/**
+ * Starts to connect, and reconnects until `close` or `logout` is called, or the login is refused.
+ * If the platform lacks a function that the library needs, it throws a `ChatError` that names it.
+ */
+export function createChat(options: Options): Chat;
+/** Creates an account on a host with open registration. The code `conflict` means that the address is taken. */
+export function register(options: Registration): Promise<void>;
+/** For a trusted browser. All its tabs share the login, the outbox and the drafts. */
+export function indexedDbStore(name?: string): Store;
+/** Keeps nothing beyond the page or the process. */
+export function memoryStore(): Store;
+
+export interface Options {
+    /** For example `wss://example.org:5443/ws`. `ws:` is only for loopback addresses, and Android's `10.0.2.2`. */
+    url: string;
+    address: string;
+    /** A password, or a function that returns a password or a fresh JWT. Omit it to use the device token in the store. */
+    password?: string | (() => string | Promise<string>);
+    /** A device token (XEP-0484) that was issued elsewhere, with its user agent id. It is used if the store is empty. */
+    token?: { device: string; secret: string };
+    /** The default is `memoryStore()`. */
+    store?: Store;
+    /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
+    encryption?: Encryption | Promise<Encryption | undefined>;
+    /** The names in the user's list of devices. */
+    device?: { software: string; name?: string };
+    /** Changes the URL to which a file is uploaded, or from which the library downloads it, for example to that of a proxy. */
+    rewriteUploadUrl?(url: string): string;
+    /** Node.js 20 has no WebSocket, so pass that of the package `ws`. */
+    WebSocket?: new (url: string, protocol: string) => unknown;
+}
+
+export interface Encryption {
+    readonly protocol: string;
+}
+
+export interface Registration extends Pick<Options, 'url' | 'address' | 'WebSocket'> {
+    password: string;
+    /** Called if the host requires a CAPTCHA. It returns what the user reads in the picture. */
+    solveCaptcha?(picture: Blob): Promise<string>;
+}
+
+/** A value that changes. `get` returns the same object until then. Both functions work without their object. */
+export interface Live<T> {
+    get: () => T;
+    subscribe: (listener: (value: T) => void) => () => void;
+}
+
+export interface Reason {
+    /** An XMPP error condition such as `forbidden`, or one of the library's own codes, which the README lists. */
+    code: string;
+    /** An explanation in English. */
+    message: string;
+}
+
+export class ChatError extends Error implements Reason {
+    code: string;
+    /** Whether the same call may succeed later. It may also have taken effect already. */
+    isTemporary: boolean;
+}
+
+export interface Status {
+    /** `connecting` is the first attempt, and `offline` covers all later ones. `logged-out` and `closed` are final. */
+    state: 'connecting' | 'online' | 'offline' | 'logged-out' | 'closed';
+    error?: Reason;
+}
+
+export interface Chat {
+    readonly address: string;
+    readonly status: Live<Status>;
+    /** The pinned ones first, and otherwise the newest. It starts with the last list in the store, or is undefined. */
+    readonly conversations: Live<readonly ConversationSummary[] | undefined>;
+    /** False while `conversations` may be outdated: before the server has confirmed the stored list, and while offline. */
+    readonly isListCurrent: Live<boolean>;
+    /** The sum of their `unread`, without the muted ones. It is the number for the app's badge. */
+    readonly unread: Live<number>;
+    /** The messages and changes in this device's outbox, including failed ones. */
+    readonly unsent: Live<
+        readonly { conversation: string; state: Message['state']; error?: Reason }[]
+    >;
+    /** Returns the same object for the same address, and makes no request. */
+    conversation(address: string): Conversation;
+    /**
+     * Reports others' new messages as they arrive, and a streamed answer again when it is complete. It can miss or repeat some
+     * around a reconnection, unlike a timeline.
+     */
+    onMessage(listener: (message: Message) => void): () => void;
+    /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
+    onRetraction(listener: (conversation: string) => void): () => void;
+    /** The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. */
+    search(words: string, options?: { conversation?: string }): Promise<Message[]>;
+    /** The size of the largest file that the server accepts, if it has stated that. */
+    maxFileBytes(): number | undefined;
+
+    readonly people: People;
+    readonly groups: Groups;
+    readonly push: Push;
+    readonly pubsub: Pubsub;
+    /** Resolves when the server has answered. */
+    ping(): Promise<void>;
+    /** Sends an IQ request, by default to the user's account, and returns the payload of its result. */
+    request(type: 'get' | 'set', payload: XmlElement, to?: string): Promise<XmlElement | undefined>;
+
+    /**
+     * Connects now, or replaces the connection unless it answers within 1.5 seconds. Call it when the network returns, or the app
+     * comes to the foreground.
+     */
+    reconnect(): void;
+    /** Disconnects, and keeps what is in the store. */
+    close(): Promise<void>;
+    /** Removes the account from the store, with its outbox. Returns whether the server has dropped token, push and keys. */
+    logout(): Promise<boolean>;
+}
+
+export interface Flags {
+    pinned: boolean;
+    muted: boolean;
+    /** The next message ends this. */
+    archived: boolean;
+    markedUnread: boolean;
+}
+
+export interface ConversationSummary extends Flags {
+    address: string;
+    name?: string;
+    isGroup: boolean;
+    /** Whether it is a group that needs no membership. For a subscribed group, that is known once it has been opened. */
+    isPublic: boolean;
+    /** Whether it is a group that the user has left, or cannot enter any more. */
+    left: boolean;
+    /** Whether she has left it, but is still a member, so that `groups.join` will work. */
+    mayRejoin?: boolean;
+    /** At most 100. */
+    unread: number;
+    /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
+    latest?: Message;
+}
+
+export interface Content {
+    text?: string;
+    file?: File;
+    /** Instead of `file`, for one that is given by URI, is already uploaded, or has dimensions. */
+    attachment?: Attachment;
+    replyTo?: Message;
+    /** The members of a group whom the text names. */
+    mentions?: readonly Mention[];
+    /** The app's own elements. Each needs an `xmlns` attribute. */
+    elements?: readonly XmlElement[];
+}
+
+export interface SendOptions {
+    /**
+     * Resolves only when the server has stored the message, however long that takes. It rejects with the message's error if that
+     * fails, and with `closed` if the client is closed before. The message then remains in the outbox.
+     */
+    waitUntilStored?: boolean;
+    /** Lets later messages without a file be sent while this one's file is uploading. By default, they wait. */
+    mayBeOvertaken?: boolean;
+    /**
+     * Sends a file and its text as two messages, because other XMPP apps would show only a link. The key is that of the first.
+     * The text waits for the file, and fails, is retried and is discarded with it.
+     */
+    separateCaption?: boolean;
+}
+
+/** What the sender has stated about a file. */
+export interface FileInfo {
+    name: string;
+    /** The media type, such as `image/png`. */
+    type?: string;
+    /** In bytes. */
+    size?: number;
+    /** In pixels, for a picture or a video. */
+    width?: number;
+    height?: number;
+}
+
+/** It needs exactly one of `blob`, `uri` and `url`. */
+export interface Attachment extends FileInfo {
+    /** Its bytes are copied into the outbox. */
+    blob?: Blob;
+    /** What `fetch` can read on this device, such as `file:` in React Native. It is not copied, so keep it until it is sent. */
+    uri?: string;
+    /** The HTTP(S) URL of a file that is already uploaded. */
+    url?: string;
+}
+
+/** It needs an address or a nickname. `text.slice(start, end)` is the name in the text. */
+export interface Mention {
+    address?: string;
+    nickname?: string;
+    start: number;
+    end: number;
+}
+
+export interface Conversation {
+    readonly address: string;
+    /**
+     * Opens the newest messages, or those around a search result. Close it when it leaves the screen. `events` adds those that
+     * have an `event`.
+     */
+    timeline(options?: { around?: Message; events?: boolean }): Timeline;
+
+    /** Resolves with the message's key once it is in the outbox. Edits, reactions and retractions are queued there too. */
+    send(content: Content, options?: SendOptions): Promise<string>;
+    /**
+     * Sends the text and files of a message from any conversation. A file on the user's server is uploaded again, so that it
+     * outlasts the original. Of any other, the URL is sent. An encrypted message needs `mayBeUnencrypted` for a conversation
+     * that is not encrypted.
+     */
+    forward(
+        message: Message,
+        options?: SendOptions & { mayBeUnencrypted?: boolean },
+    ): Promise<string>;
+    /** Without `mentions`, those remain whose names are still in the text. */
+    edit(message: Message, text: string, options?: Pick<Content, 'mentions'>): Promise<void>;
+    /** Replaces all of the user's reactions to the message. They cannot be encrypted, so an encrypted chat needs the option. */
+    setReactions(
+        message: Message,
+        emojis: readonly string[],
+        options?: { mayBeUnencrypted?: boolean },
+    ): Promise<void>;
+    /** The server then also deletes the message's file, unless another of the user's messages has it. */
+    retract(message: Message): Promise<void>;
+    /** Queues a message that has an `error` again, or its failed changes. */
+    retry(message: Message): Promise<void>;
+    /** Removes a message or its changes from the outbox. Returns false if it is too late for that. */
+    discard(message: Message): Promise<boolean>;
+
+    /**
+     * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
+     * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
+     * remain unread, unless a readable message follows them.
+     */
+    markRead(message: Message): void;
+    setFlags(flags: Partial<Flags>): Promise<void>;
+    /** Hides the history from this user, permanently. */
+    delete(): Promise<void>;
+
+    readonly draft: Live<string>;
+    setDraft(text: string): Promise<void>;
+    /** The address of the contact who is typing, or nicknames in a group. */
+    readonly typing: Live<readonly string[]>;
+    /** Call it for each keystroke. It limits the rate itself. */
+    setTyping(isTyping: boolean): void;
+}
+
+export interface TimelineState {
+    /** The oldest first. A message remains the same object until it changes. */
+    messages: readonly Message[];
+    /** True until the first page has arrived. */
+    isLoading: boolean;
+    hasOlder: boolean;
+    hasNewer: boolean;
+    /** Why the history cannot be read, for example `forbidden` after a removal from the group. The loaded messages remain. */
+    error?: Reason;
+}
+
+export interface Timeline extends Live<TimelineState> {
+    loadOlder(): Promise<void>;
+    loadNewer(): Promise<void>;
+    close(): void;
+}
+
+export interface Message {
+    /** Unique in its conversation, and the same before and after sending. */
+    key: string;
+    conversation: string;
+    /** The sender's address. An anonymous group hides it. */
+    sender?: string;
+    /** The sender's nickname in a group. */
+    nickname?: string;
+    isOwn: boolean;
+    /** Milliseconds since 1970. */
+    time: number;
+    text: string;
+    /**
+     * `url` is an HTTP(S) URL that the sender has chosen. Until the upload ends, there is `progress` instead, from 0 to 1. It is
+     * 0 for a file that another app has only announced, and in a preview of such a file. The `url` of an encrypted file starts
+     * with `aesgcm:`, and needs the `download` of `eider-client/omemo`.
+     */
+    file?: FileInfo & { url?: string; progress?: number };
+    /** Up to 15 additional files, which only other apps send. */
+    moreFiles?: readonly (FileInfo & { url?: string })[];
+    /** The key of the message with the file to which this text belongs, if that is loaded. See `separateCaption`. */
+    captionOf?: string;
+    isForwarded?: boolean;
+    /** Whether the sender has asked not to apply the styling of XEP-0393. */
+    isUnstyled?: boolean;
+    /** A change of the members of a group that announces them. Such a message has no sender and no content. */
+    event?: { type: 'joined' | 'left' | 'removed'; address?: string };
+    /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
+    replyTo?: {
+        id: string;
+        key?: string;
+        text: string;
+        file?: Message['file'];
+        isRetracted?: boolean;
+        isEncrypted?: boolean;
+    };
+    /** In the order of the text, and without overlaps. */
+    mentions: readonly Mention[];
+    /** `senders` has addresses, or nicknames in a group. */
+    reactions: readonly { emoji: string; senders: readonly string[]; isOwn: boolean }[];
+    elements: readonly XmlElement[];
+    isEdited: boolean;
+    retracted?: { by: 'sender' | 'moderator'; reason?: string };
+    /** The group to which this message invites. Its text can be empty. */
+    invitesTo?: string;
+    /** Content that the library cannot show. */
+    unsupported?: 'encrypted' | 'call';
+    /** Only with the option `encryption`, for a message that was sent encrypted. */
+    encryption?: {
+        /** The sender's device. */
+        device?: number;
+        /** With `untrusted`, the text may not be the sender's. With the others, the message is `unsupported`. */
+        problem?: 'untrusted' | 'not-for-this-device' | 'failed';
+    };
+    /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
+    state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';
+    /** In a group, the others whose apps have reported reading it, without its sender. It is missing if there are none. */
+    readBy?: readonly { address?: string; nickname?: string }[];
+    /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
+    error?: Reason;
+    /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
+    ids: { id?: string; origin?: string; stanza?: string; source?: string };
+}
+
+export interface Contact {
+    address: string;
+    name?: string;
+    presence: 'online' | 'away' | 'busy' | 'offline';
+    /** Whether the user's contact request is unanswered. */
+    isPending: boolean;
+}
+
+export interface Profile {
+    name?: string;
+    /** PNG, JPEG, GIF or WebP, of at most about 100 KB. */
+    picture?: Blob;
+}
+
+export interface People {
+    readonly contacts: Live<readonly Contact[]>;
+    /** The addresses of those who have asked to become a contact. */
+    readonly requests: Live<readonly string[]>;
+    readonly blocked: Live<readonly string[]>;
+    /** Sends or accepts a contact request, or renames a contact. */
+    add(address: string, name?: string): Promise<void>;
+    /** Removes a contact, or declines a request. */
+    remove(address: string): Promise<void>;
+    block(address: string): Promise<void>;
+    unblock(address: string): Promise<void>;
+    /** Reports a message to the administrators, and blocks its sender. `includesText` lets them read an encrypted one. */
+    report(
+        message: Message,
+        reason: 'spam' | 'abuse',
+        options?: { includesText?: boolean },
+    ): Promise<void>;
+    /** Searches the contacts, the members of the user's private groups, and the host's user search by name. */
+    find(words: string): Promise<{ address: string; name?: string }[]>;
+    /** The profile of a person, or the picture of a group. It is cached for five minutes. */
+    profile(address: string): Promise<Profile>;
+    /** The names of contacts and of this server's users, by address. It takes one request for 100 people, and is cached too. */
+    names(addresses: readonly string[]): Promise<Map<string, string>>;
+    /** Reports that a profile may have changed: the user's own, a group's, or a contact's. */
+    onProfile(listener: (address: string) => void): () => void;
+    setProfile(changes: Profile): Promise<void>;
+    setPresence(presence: 'online' | 'away' | 'busy'): void;
+    /** Whether the host lets the user create invitation links. */
+    mayInvite(): Promise<boolean>;
+    /** Creates a link for one new account, which also becomes a member of `group`. */
+    invitationLink(options?: { group?: string }): Promise<string>;
+}
+
+export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';
+
+export interface Member {
+    address?: string;
+    nickname?: string;
+    /** The user's name for this contact, or else the name in the member's profile. */
+    name?: string;
+    role: Role;
+    /** Whether a moderator has taken the member's voice. Of those who are absent, only Eider 0.5 and newer tell that. */
+    isMuted: boolean;
+    /** Whether one of the member's apps has joined. It is known only if this client has joined too. */
+    isPresent: boolean;
+}
+
+/** What the user may do to a member. */
+export interface MemberRights {
+    /** What the user may pass to `setRole` for this member. */
+    assignableRoles: readonly Role[];
+    /** Whether the user may call `setMuted` for this member. */
+    mayBeMuted: boolean;
+}
+
+/** What the user may do in a group. */
+export interface GroupRights {
+    role: Role;
+    mayInvite: boolean;
+    /** For `setProfile` and `setPublic`. */
+    mayEdit: boolean;
+    mayModerate: boolean;
+    mayDelete: boolean;
+    /** If she leaves, the server chooses another owner, or refuses. */
+    isLastOwner: boolean;
+}
+
+export interface Groups {
+    readonly invitations: Live<
+        readonly { group: string; name?: string; from: string; reason?: string }[]
+    >;
+    /** Creates a private group, invites the members, and returns its address. */
+    create(options: { name: string; members?: readonly string[] }): Promise<string>;
+    /** Joins on all of the user's devices. This also accepts an invitation. */
+    join(group: string, options?: { nickname?: string; password?: string }): Promise<void>;
+    /**
+     * Leaves on all of the user's devices. This also declines an invitation. It rejects with `last-owner` if a private group
+     * would have no owner.
+     */
+    leave(group: string): Promise<void>;
+    /** Deletes the group and its history for everybody, as an owner. */
+    delete(group: string): Promise<void>;
+    invite(group: string, address: string): Promise<void>;
+    setProfile(group: string, changes: Profile): Promise<void>;
+    /** Decides, as an owner, whether people can join without an invitation. */
+    setPublic(group: string, isPublic: boolean): Promise<void>;
+    /** One entry for each person. */
+    members(group: string): Promise<(Member & MemberRights)[]>;
+    rights(group: string): Promise<GroupRights>;
+    /** Reports that `members` or `rights` has changed for a group that this client has joined, at most once a second. */
+    onMembers(listener: (group: string) => void): () => void;
+    /** `none` removes a person from a private group. */
+    setRole(group: string, address: string, role: Role): Promise<void>;
+    /** Decides whether somebody who is present may write. */
+    setVoice(group: string, nickname: string, hasVoice: boolean): Promise<void>;
+    /** The same for a member, who can be absent if the group is on Eider 0.5 or newer. */
+    setMuted(
+        group: string,
+        member: Pick<Member, 'address' | 'nickname'>,
+        isMuted: boolean,
+    ): Promise<void>;
+    /** Retracts somebody else's message, as a moderator. */
+    moderate(message: Message, reason?: string): Promise<void>;
+}
+
+export interface Push {
+    /** The `applicationServerKey` for `pushManager.subscribe`. */
+    key(): Promise<string>;
+    /** Takes a browser's `subscription.toJSON()`, or a phone's token. Call it after each `createChat`. A logout ends it. */
+    enable(target: { endpoint?: string; keys?: Record<string, string> } | PushToken): Promise<void>;
+    /** `node` selects a registration (XEP-0357) that another client has made, instead of this device's. */
+    disable(node?: string): Promise<void>;
+}
+
+export interface PushToken {
+    /** `apns`, `fcm`, or the `name` of one of the server's `push.services`. */
+    service: string;
+    token: string;
+    /** Whether the app shows the notifications itself, which Android apps should do. */
+    silent?: boolean;
+    /** For APNs: whether it is a development build. */
+    sandbox?: boolean;
+}
+
+export interface PubsubItem {
+    id: string;
+    payload?: XmlElement;
+}
+
+/** `service` defaults to the host's pubsub service. */
+export interface Pubsub {
+    /** Returns the item's id. A missing node is created. */
+    publish(
+        node: string,
+        payload: XmlElement,
+        options?: { id?: string; service?: string },
+    ): Promise<string>;
+    /** The node's newest 100 items, the oldest first. They are read again after a reconnection. */
+    open(
+        node: string,
+        options?: { service?: string },
+    ): Promise<Live<readonly PubsubItem[]> & { close(): Promise<void> }>;
+}
+
+export interface XmlElement {
+    name: string;
+    attrs?: Record<string, string | undefined>;
+    children?: readonly (XmlElement | string)[];
+}
+
+export interface Store {
+    get(key: string): Promise<Uint8Array | undefined>;
+    /** Replaces a value atomically, and resolves once that is durable. `undefined` stands for a missing key. */
+    update(
+        key: string,
+        change: (value: Uint8Array | undefined) => Uint8Array | undefined,
+    ): Promise<void>;
+    /**
+     * Only for a store that several clients use at once. Reserves the lowest number from 1 that no other client has, and
+     * reports the keys that the others change.
+     */
+    share?(
+        account: string,
+        onChange: (key: string) => void,
+    ): Promise<{ tab: number; close(): void }>;
+    /** Runs `work` while no other client of the store holds this lock. Encryption needs it in a store that has `share`. */
+    lock?<T>(name: string, work: () => Promise<T>): Promise<T>;
+}
