@@ -21,7 +21,8 @@ import { deviceOf, isTrusted, limitSkippedKeys, meet } from './trust.js';
 
 /**
  * @typedef {{name: string, sender: string, time: number, envelope: Envelope}} Incoming
- * @typedef {{person: string, device: number, brokenAt?: number}} Debt A device that needs an empty message from this one.
+ * @typedef {{person: string, device: number, brokenAt?: number}} EmptyMessageRequest
+ *     A device that needs an empty message from this one.
  */
 
 /** A message that is further ahead waits until the catch-up has had those before it. */
@@ -38,8 +39,8 @@ export function describesText(element) {
 }
 
 export class Receiver {
-    /** @type {Signal<Debt>} */
-    owes = new Signal();
+    /** @type {Signal<EmptyMessageRequest>} */
+    needsEmptyMessage = new Signal();
     catchUp;
     #base;
     #people;
@@ -91,8 +92,11 @@ export class Receiver {
                 ? await decryptText(fromBase64(found.key), envelope)
                 : undefined;
         if (typeof found !== 'object' || text === undefined) {
-            const problem =
-                found || envelope.keys.length > 0 || !device ? 'failed' : 'not-for-this-device';
+            const isForThisDevice = Boolean(found) || envelope.keys.length > 0;
+            /** @type {'failed' | 'not-for-this-device'} */
+            let problem = 'not-for-this-device';
+            // Only a malformed envelope lacks the sender's device.
+            if (isForThisDevice || !device) problem = 'failed';
             return { ...record, content: { ...record.content, encryption: { device, problem } } };
         }
         const isKnown =
@@ -189,7 +193,11 @@ export class Receiver {
 
         if (failures.includes('too-far') && skipsMax < SKIPPED_MAX) return 'too-far';
         if (failures.some((failure) => failure !== 'duplicate'))
-            this.owes.emit({ person: sender, device: envelope.device, brokenAt: time });
+            this.needsEmptyMessage.emit({
+                person: sender,
+                device: envelope.device,
+                brokenAt: time,
+            });
         return undefined;
     }
 
@@ -216,7 +224,7 @@ export class Receiver {
         for (const write of envelope.payload ? writes : writes.reverse()) await write();
 
         if (Number(session.unanswered) >= UNANSWERED_MAX)
-            this.owes.emit({ person: sender, device: device.id });
+            this.needsEmptyMessage.emit({ person: sender, device: device.id });
         return found;
     }
 }

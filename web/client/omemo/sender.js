@@ -18,7 +18,7 @@ import { deviceOf } from './trust.js';
 /** @import { Entry } from '../src/outbox/outbox.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { Published } from './people.js' */
-/** @import { Debt } from './receiver.js' */
+/** @import { EmptyMessageRequest } from './receiver.js' */
 /** @import { RatchetSession } from './sessions.js' */
 /** @import { KnownDevice } from './trust.js' */
 
@@ -31,7 +31,7 @@ const SMALL_GROUP = 20;
 const LIST_REUSE_MS = 60_000;
 /** The other device may write again before it gets the repair. */
 const REPAIR_INTERVAL_MS = 300_000;
-const DEBTS_MAX = 1000;
+const EMPTY_MESSAGES_MAX = 1000;
 
 export class Sender {
     #base;
@@ -40,8 +40,8 @@ export class Sender {
     #conversations;
     /** By group, when its members' device lists were read. @type {Map<string, number>} */
     #listsReadAt = new Map();
-    /** A debt that is lost returns with the device's next message. @type {Map<string, Debt>} */
-    #debts = new Map();
+    /** A request that is lost returns with the device's next message. @type {Map<string, EmptyMessageRequest>} */
+    #emptyMessages = new Map();
 
     /**
      * @param {import('./cipher.js').Base} base
@@ -54,20 +54,21 @@ export class Sender {
         this.#own = own;
         this.#conversations = conversations;
         const job = new base.tools.Job(base.session, async (connection) => {
-            if (this.#debts.size === 0) return;
+            if (this.#emptyMessages.size === 0) return;
             // A later message may show that the session works.
             await receiver.catchUp.attempted(connection);
-            for (const [name, debt] of this.#debts) {
-                await this.#settle(connection, debt).catch(base.tools.ignoreRefusal);
-                if (this.#debts.get(name) === debt) this.#debts.delete(name);
+            for (const [name, request] of this.#emptyMessages) {
+                await this.#sendEmptyMessage(connection, request).catch(base.tools.ignoreRefusal);
+                if (this.#emptyMessages.get(name) === request) this.#emptyMessages.delete(name);
             }
         });
         base.session.online.on(() => job.schedule());
-        receiver.owes.on((debt) => {
-            const name = `${debt.person} ${debt.device}`;
-            const isOutdated = Number(this.#debts.get(name)?.brokenAt) > (debt.brokenAt ?? 0);
-            if (base.isOff || isOutdated || this.#debts.size >= DEBTS_MAX) return;
-            this.#debts.set(name, debt);
+        receiver.needsEmptyMessage.on((request) => {
+            const name = `${request.person} ${request.device}`;
+            const isOutdated =
+                Number(this.#emptyMessages.get(name)?.brokenAt) > (request.brokenAt ?? 0);
+            if (base.isOff || isOutdated || this.#emptyMessages.size >= EMPTY_MESSAGES_MAX) return;
+            this.#emptyMessages.set(name, request);
             job.schedule();
         });
     }
@@ -218,8 +219,8 @@ export class Sender {
         return { device: device.id, ...encryptKey(picomemo, current, key) };
     }
 
-    /** @param {Connection} connection @param {Debt} debt */
-    async #settle(connection, { person: address, device: id, brokenAt }) {
+    /** @param {Connection} connection @param {EmptyMessageRequest} request */
+    async #sendEmptyMessage(connection, { person: address, device: id, brokenAt }) {
         const { vault, session } = this.#base;
         /** @param {KnownDevice | undefined} device */
         const isDue = (device) => {

@@ -1,4 +1,4 @@
-// Tells the copy of the server's list what may have changed an entry, and tells the groups what the entries say.
+// Refreshes cached conversations after events, and updates group membership from them.
 
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
