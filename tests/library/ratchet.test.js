@@ -221,6 +221,26 @@ test("sessions that both sides start at once become one", () => {
   assert.deepEqual([anna.read(answer), answer.isExchange], [true, false]);
 });
 
+test("a store still loads when the ids of its prekeys differ in length", () => {
+  const [anna, bert] = pair();
+  // The first ids are 1 to 100, and 128 needs another byte.
+  for (let count = 0; count < 30; count++) {
+    bert.keys.store = picomemo.replacePreKey(bert.keys.store, bert.bundle.preKeys[count].id).store;
+  }
+  bert.keys.store = picomemo.rotateSignedPreKey(bert.keys.store);
+  const { identity, preKeys } = bundleOf(bert.keys.store);
+  assert.deepEqual(identity, bert.bundle.identity);
+  assert.deepEqual(preKeys.slice(30), bert.bundle.preKeys.slice(30));
+
+  for (const id of [100, 130]) {
+    bert.bundle = { ...bundleOf(bert.keys.store), preKeys: preKeys.filter((key) => key.id === id) };
+    anna.start(bert);
+    assert.equal(bert.read(anna.write()), true);
+  }
+  bert.start(anna);
+  assert.equal(anna.read(bert.write()), true);
+});
+
 test("old apps' texts and files, with 16-byte IVs, are read", async () => {
   const iv = randomBytes(16);
   function encrypt(key) {

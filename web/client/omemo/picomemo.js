@@ -5,7 +5,7 @@ import { cbc, equalBytes } from '../vendor/ciphers.js';
 import { hkdf, hmac, sha256 } from '../vendor/hashes.js';
 import { PICOMEMO } from '../vendor/picomemo/picomemo.js';
 import { concat, fromBase64, toBase64 } from './bytes.js';
-import { KEY_TYPE, readFields } from './protobuf.js';
+import { KEY_TYPE, readFields, writePaddedFields } from './protobuf.js';
 
 /**
  * @typedef {{id: number, key: Uint8Array}} PreKey
@@ -21,6 +21,8 @@ const ERRORS = { crypto: -2, keyGone: -6, refused: -8 };
 const NOT_FOUND = 1;
 /** The offsets in `struct omemoMessageKey`, which starts with the counter. */
 const SKIPPED = { ratchetKey: 4, key: 36 };
+/** The repeated field of a serialised store. */
+const PRE_KEY_FIELD = 13;
 const NO_PADDING = { disablePadding: true };
 
 /** @param {unknown} key */
@@ -31,7 +33,7 @@ export function bundleOf(store) {
     const fields = readFields(fromBase64(store)) ?? [];
     const own = new Map(fields);
     const preKeys = fields.flatMap(([number, value]) =>
-        number === 13 ? new Map(readFields(/** @type {Uint8Array} */ (value))) : [],
+        number === PRE_KEY_FIELD ? new Map(readFields(/** @type {Uint8Array} */ (value))) : [],
     );
     return {
         identity: withType(own.get(3)),
@@ -42,6 +44,20 @@ export function bundleOf(store) {
             key: withType(preKey.get(3)),
         })),
     };
+}
+
+/**
+ * picomemo 1.2.0 refuses a repeated field whose length varies. It therefore cannot load its own store once the prekeys' ids are
+ * on both sides of 128, unless they are padded.
+ * @param {string} store
+ */
+function padPreKeys(store) {
+    /** @param {number | Uint8Array} preKey */
+    const pad = (preKey) => writePaddedFields(readFields(/** @type {Uint8Array} */ (preKey)) ?? []);
+    const fields = readFields(fromBase64(store)) ?? [];
+    return writePaddedFields(
+        fields.map(([number, value]) => [number, number === PRE_KEY_FIELD ? pad(value) : value]),
+    );
 }
 
 /** Stores, sessions and key pairs are Base64. */
@@ -73,21 +89,21 @@ export class Picomemo {
 
     /** @param {string} store */
     rotateSignedPreKey(store) {
-        this.#load('loadStore', store);
+        this.#loadStore(store);
         this.#call('rotateSignedPreKey');
         return this.#save('saveStore');
     }
 
     /** Nothing if the store does not have it. @param {string} store @param {number} id */
     replacePreKey(store, id) {
-        this.#load('loadStore', store);
+        this.#loadStore(store);
         const pair = this.#save('takePreKey', id);
         return pair ? { pair, store: this.#save('saveStore') } : undefined;
     }
 
     /** Nothing if the bundle is forged or has weak keys. @param {string} store @param {Bundle} bundle @param {PreKey} preKey */
     initiate(store, { signature, signedPreKey, identity }, preKey) {
-        this.#load('loadStore', store);
+        this.#loadStore(store);
         this.#write(concat(signature, signedPreKey.key, identity, preKey.key));
         return this.#exports.initiate(signedPreKey.id, preKey.id) < 0
             ? undefined
@@ -96,7 +112,7 @@ export class Picomemo {
 
     /** @param {string} session @param {Uint8Array} key */
     encrypt(session, key) {
-        this.#load('loadSession', session);
+        this.#loadSession(session);
         const result = this.#read(this.#call('encryptKey', this.#write(key)));
         return {
             isExchange: Boolean(result[0]),
@@ -112,12 +128,12 @@ export class Picomemo {
      * @returns {{key: Uint8Array, session: string} | 'duplicate' | 'too-far' | 'broken'}
      */
     decrypt({ store, preKey, session }, message, skipped) {
-        this.#load('loadStore', store);
+        this.#loadStore(store);
         if (preKey) {
             this.#write(fromBase64(preKey.pair));
             this.#call('lendPreKey', preKey.id);
         }
-        this.#load('loadSession', session);
+        this.#loadSession(session);
 
         this.#skipped = skipped;
         // In libsignal's messages, this counter is that of the previous chain's last message. picomemo stops one before it.
@@ -154,9 +170,14 @@ export class Picomemo {
         return this.#memory.slice(this.#buffer, this.#buffer + length);
     }
 
-    /** @param {string} name @param {string} state */
-    #load(name, state) {
-        this.#call(name, this.#write(fromBase64(state)));
+    /** @param {string} store */
+    #loadStore(store) {
+        this.#call('loadStore', this.#write(padPreKeys(store)));
+    }
+
+    /** @param {string} session */
+    #loadSession(session) {
+        this.#call('loadSession', this.#write(fromBase64(session)));
     }
 
     /** @param {string} name @param {number[]} numbers */

@@ -1,6 +1,8 @@
 // Reads the headers of ratchet messages. Only a message that passes this may reach picomemo 1.2.0, whose parser adds a field's
 // length to a pointer unchecked. With 32-bit pointers, a large length moves it backwards, and the parser never ends.
 
+import { concat } from './bytes.js';
+
 /**
  * @typedef {object} KeyMessage A payload's key, encrypted for one device.
  * @property {Uint8Array} bytes
@@ -45,6 +47,22 @@ export function readFields(bytes) {
         if (type === WITH_LENGTH) offset += value;
     }
     return fields;
+}
+
+/**
+ * The reverse of `readFields`. Each integer and each length takes five bytes, whatever its value.
+ * @param {[number, number | Uint8Array][]} fields
+ */
+export function writePaddedFields(fields) {
+    /** @param {number} value */
+    const padded = (value) =>
+        [0, 7, 14, 21, 28].map((shift) => ((value >>> shift) & 0x7f) | (shift < 28 ? 0x80 : 0));
+    const parts = fields.flatMap(([number, value]) =>
+        typeof value === 'number'
+            ? [Uint8Array.of((number << 3) | VARINT, ...padded(value))]
+            : [Uint8Array.of((number << 3) | WITH_LENGTH, ...padded(value.length)), value],
+    );
+    return concat(...parts);
 }
 
 /** @param {unknown} key @returns {key is Uint8Array} */
