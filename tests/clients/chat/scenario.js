@@ -1,5 +1,6 @@
 // Juliet uses /chat as her everyday app: the list, messages and their changes, outages, notifications and logging out.
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { ORIGIN, checkWindows, env, finish, step, storedData, watch } from "./browser.js";
 import { CHATS, MESSAGES, items, visit } from "./chat.js";
 import {
@@ -28,6 +29,26 @@ const NAME = "Romeo Montague";
 const REQUESTS = items("Invitations and requests");
 const MUC_USER = "http://jabber.org/protocol/muc#user";
 const BUDGET_BYTES = 150_000;
+/** Browsers open six connections to a host, and the style sheet needs one. */
+const SCRIPTS_MAX = 5;
+const TRANSLATIONS = readdirSync(`${process.cwd()}/../../../web/chat/texts`)
+  .filter((name) => name.endsWith(".json"))
+  .map((name) => name.replace(".json", ""));
+
+/** Checks the files that a page has loaded, except for the encryption, and returns their size. */
+async function checkFirstLoad(page) {
+  const entries = await page.evaluate(() =>
+    performance.getEntries().map((entry) => [entry.name, entry.encodedBodySize ?? 0]),
+  );
+  // The scenario "encryption" checks that this script loads only for a login that publishes keys.
+  const loaded = entries.filter(([name]) => !name.includes("/chat/encryption-"));
+  const scripts = loaded.filter(([name]) => /\.js($|\?)/.test(name));
+  assert(scripts.length > 0 && scripts.length <= SCRIPTS_MAX, `${scripts.length} scripts`);
+
+  const bytes = loaded.reduce((sum, [, size]) => sum + size, 0);
+  assert(bytes > 0 && bytes <= BUDGET_BYTES, `${bytes} bytes`);
+  return bytes;
+}
 
 await configure(WEB_PUSH);
 await succeed("user", "profile", ROMEO, "--name", NAME);
@@ -67,14 +88,7 @@ await step(
     await juliet.sees(CHATS, NAME, "Are you <b>there</b>?", "1 unread");
     await juliet.sees(CHATS, "Verona", "Dinner is at eight");
     assert.equal((await juliet.texts(CHATS)).length, 2);
-    const loaded = await page.evaluate(() =>
-      performance.getEntries().map((entry) => [entry.name, entry.encodedBodySize ?? 0]),
-    );
-    // The scenario "encryption" checks that this script loads only for a login that publishes keys.
-    const bytes = loaded
-      .filter(([name]) => !name.includes("/chat/encryption-"))
-      .reduce((sum, [, size]) => sum + size, 0);
-    assert(bytes > 0 && bytes <= BUDGET_BYTES, `${bytes} bytes`);
+    await checkFirstLoad(page);
     await juliet.inspect("chat-list");
   },
 );
@@ -535,6 +549,19 @@ await step(
     await nurse.lacks("[role=log]");
   },
 );
+for (const language of ["en", ...TRANSLATIONS]) {
+  await step(`the first load is at most 150 KB in the language "${language}"`, async () => {
+    const { page } = juliet;
+    await page.setCacheEnabled(false);
+    await page.evaluateOnNewDocument((language) => {
+      Object.defineProperty(navigator, "languages", { value: [language], configurable: true });
+    }, language);
+    await page.reload();
+    await page.waitForSelector(`html[lang="${language}"] .sidebar`);
+    await page.waitForNetworkIdle();
+    console.log(`        ${language}: ${await checkFirstLoad(page)} bytes`);
+  });
+}
 await succeed("group", "remove", `Verona@${env.EIDER_HOST}`);
 await configure([]);
 await finish();
