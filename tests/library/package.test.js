@@ -1,6 +1,7 @@
 // The README's examples, with the packed library in a project outside the checkout.
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { archivedTexts, people, REPOSITORY } from "./support/devices.js";
@@ -16,10 +17,12 @@ const inProject = (program, words, env) =>
   );
 
 writeFileSync(`${cwd}/package.json`, '{"type": "module"}');
-// Packing writes into the package, and the tests run as root.
-const copy = scratch();
-cpSync(`${REPOSITORY}/web/client`, copy, { recursive: true });
-const archive = await inProject("npm", ["pack", "--offline", "--silent", copy]);
+const archive = await inProject("npm", [
+  "pack",
+  "--offline",
+  "--silent",
+  `${REPOSITORY}/web/client`,
+]);
 await inProject("npm", ["install", "--offline", "--no-audit", `./${archive.trim()}`]);
 mkdirSync(`${cwd}/node_modules/@types`);
 for (const name of ["ws", "react", "react-dom", "@types/react", "jest-environment-jsdom"]) {
@@ -71,6 +74,36 @@ test("it loads by require with its types, and lets a server that renders a page 
     await inProject("timeout", ["60", "node", "render.cjs"]),
     "function 2 eu.siacs.conversations.axolotl\n",
   );
+});
+
+test("the CommonJS entry points work together, and have the same exports as the ES modules", async (t) => {
+  const require = createRequire(`${cwd}/`);
+  const library = require("eider-client");
+  const { omemo } = require("eider-client/omemo");
+  const encryption = omemo();
+  const chat = library.createChat({
+    url: `ws://127.0.0.1:${server.port}/ws`,
+    address: await server.addUser("commonjs"),
+    password: PASSWORD,
+    WebSocket: require("ws"),
+    store: require("eider-client/node").fileStore(scratch()),
+    encryption,
+  });
+  t.after(() => chat.close());
+  await eventually(() => assert.ok(encryption.device.get()));
+  await assert.rejects(encryption.download("no link"), library.ChatError);
+
+  for (const path of ["", "/omemo", "/node"]) {
+    const exported = require(`eider-client${path}`);
+    const imported = await inProject("node", [
+      "--input-type=module",
+      `--eval=console.log(Object.keys(await import("eider-client${path}")).join())`,
+    ]);
+    assert.equal(Object.keys(exported).sort().join(), imported.trim());
+    // `jest.spyOn` assigns to an export.
+    for (const name of Object.keys(exported))
+      assert(Object.getOwnPropertyDescriptor(exported, name).writable, name);
+  }
 });
 
 test("it chats under Jest, in Node.js and in jsdom", async () => {
