@@ -306,6 +306,29 @@ describe("encryption", { concurrency: 3 }, () => {
     await equals(() => emptyMessages(anna).length, 1);
   });
 
+  test("a preview that cannot be decrypted does not fail the list", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const [carla] = await plainPeople(t, server, "carla");
+    await carla.say(bert, "plain");
+    const fault = new Error("The ratchet has failed.");
+    const encryption = {
+      async attach(...parts) {
+        const cipher = await omemo().attach(...parts);
+        return {
+          ...cipher,
+          decrypt: (record) =>
+            record.conversation === anna.address ? Promise.reject(fault) : undefined,
+        };
+      },
+    };
+    const log = console.error;
+    t.mock.method(console, "error", (error) => error === fault || log(error));
+    const laptop = await deviceOf(t, bert, { encryption });
+    await equals(laptop.chat.isListCurrent.get, true);
+    assert.equal(laptop.summary(anna).latest.unsupported, "encrypted");
+    await laptop.sees(carla, "plain");
+  });
+
   test("a kill after any write loses nothing", async (t) => {
     const [anna] = await people(t, "anna");
     /** Returns whether the tab has got that far. */

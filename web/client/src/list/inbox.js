@@ -2,7 +2,7 @@
 
 import { xml } from '../../vendor/xmpp.js';
 import { decryptRows } from '../cipher.js';
-import { ignoreRefusal } from '../errors.js';
+import { ChatError, ignoreRefusal, logUnexpected } from '../errors.js';
 import { collect, readRow } from '../messages/archive.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
@@ -93,6 +93,24 @@ export async function inboxPage(connection, { after, addresses = [] } = {}) {
     };
 }
 
+/**
+ * A fault in one decryption leaves that preview encrypted, instead of failing the whole list.
+ * @param {Element} result
+ * @param {import('../groups/groups.js').Groups} groups
+ */
+async function readLatest(result, groups) {
+    const row = readRow(result, groups);
+    try {
+        const [{ record }] = await decryptRows(groups.cipher, [row], 'list');
+        return record;
+    } catch (error) {
+        // After a failed request, the entry is read again.
+        if (error instanceof ChatError) throw error;
+        logUnexpected(error);
+        return row.record;
+    }
+}
+
 /** @param {Element[]} results @param {import('../groups/groups.js').Groups} groups */
 export async function readEntries(results, groups) {
     /** @type {Map<string, Entry>} */
@@ -105,11 +123,7 @@ export async function readEntries(results, groups) {
         const isGroup = message?.attrs.type === 'groupchat';
         // The list also has the groups of the server's other hosts.
         if (isGroup) groups.get(address);
-        const [{ record: latest }] = await decryptRows(
-            groups.cipher,
-            [readRow(result, groups)],
-            'list',
-        );
+        const latest = await readLatest(result, groups);
         /** @type {Entry} */
         const fields = {
             ...readFlags(state),
