@@ -1,5 +1,6 @@
 // The API against a real server, on a good network.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import { text as readText } from "node:stream/consumers";
 import { describe, test } from "node:test";
@@ -450,6 +451,88 @@ describe("the API", { concurrency: 3 }, () => {
     assert.equal((await later.say(group, "thanks")).state, "sent");
     assert.equal((await bert.say(group, "hello")).state, "sent");
     await equals(() => later.texts(group), ["welcome", "thanks", "hello"]);
+  });
+
+  /** The frames with which a device has joined a group. */
+  const joins = (device, group) =>
+    device.sent.filter(
+      (frame) =>
+        frame.startsWith("<presence") &&
+        frame.includes(`${group}/`) &&
+        !frame.includes("unavailable"),
+    );
+
+  /** The device joins a later group of the backend, so it has had time to join the earlier ones. */
+  async function joinsBackendGroup(device) {
+    const name = randomUUID();
+    const group = `${name}@conference.localhost`;
+    await server.command(
+      "room",
+      "create",
+      group,
+      "membersonly=1",
+      "--owner",
+      await server.addUser(name),
+      "--member",
+      device.address,
+    );
+    await equals(() => joins(device, group).length, 1);
+  }
+
+  test("a stranger's group is not joined before the user answers, on any device", async (t) => {
+    const [anna, stranger] = await people(t, server, "anna", "stranger");
+    const group = await stranger.chat.groups.create({ name: "Offer", members: [anna.address] });
+    await stranger.say(group, "buy now");
+    // This device has not received the invitation, and finds the group in the list.
+    const laptop = await deviceOf(t, anna);
+    const invitation = (device) =>
+      device.chat.groups.invitations.get().find((one) => one.group === group);
+    for (const device of [anna, laptop]) {
+      await equals(
+        () => [invitation(device).name, invitation(device).from],
+        ["Offer", stranger.address],
+      );
+      await device.sees(group, "buy now");
+      await joinsBackendGroup(device);
+      assert.deepEqual(joins(device, group), []);
+    }
+
+    assert.equal((await laptop.say(group, "how much?")).state, "sent");
+    await anna.chat.groups.join(group);
+    await equals(() => invitation(laptop), undefined);
+  });
+
+  test("a contact's group is joined unasked, until the user blocks him", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    await bert.chat.people.add(anna.address);
+    await equals(anna.chat.people.requests.get, [bert.address]);
+    await anna.chat.people.add(bert.address);
+    const group = await bert.chat.groups.create({ name: "Trip", members: [anna.address] });
+    const isPresent = async () =>
+      (await bert.chat.groups.members(group)).find(({ address }) => address === anna.address)
+        .isPresent;
+    await equals(isPresent, true);
+    await bert.say(group, "hello");
+    const laptop = await deviceOf(t, anna);
+    await equals(() => joins(laptop, group).length, 1);
+
+    await anna.chat.people.block(bert.address);
+    await equals(isPresent, false);
+    const phone = await (await deviceOf(t, anna)).online();
+    await joinsBackendGroup(phone);
+    assert.deepEqual(joins(phone, group), []);
+  });
+
+  test("an app can choose to join anybody's group", async (t) => {
+    const [stranger] = await people(t, server, "stranger");
+    const address = await server.addUser("trusting");
+    const anna = await deviceOf(t, { server, address }, { autoJoin: "anybody" });
+    const group = await stranger.chat.groups.create({ name: "Offer", members: [address] });
+    await equals(() => joins(anna, group).length, 1);
+    assert.throws(
+      () => library.createChat({ url: anna.proxy.url, address, WebSocket, autoJoin: true }),
+      { code: "invalid" },
+    );
   });
 
   test("the list shows that a member who has left was added again, and that another was removed while offline", async (t) => {

@@ -5,6 +5,7 @@ import { Conversation } from './conversation.js';
 import { ChatError, expectReturn, ignoreRefusal, logUnexpected } from './errors.js';
 import { GroupActions } from './groups/actions.js';
 import { Groups } from './groups/groups.js';
+import { followInviters } from './groups/inviters.js';
 import { Entries } from './list/entries.js';
 import { List } from './list/list.js';
 import { Unlisted } from './list/unlisted.js';
@@ -58,6 +59,7 @@ export function createChat(options) {
         profiles,
         entries: new Entries({ session, groups }),
     };
+    followInviters(base);
     const markers = new Markers(base);
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };

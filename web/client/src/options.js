@@ -15,5 +15,7 @@ export function checkOptions(options) {
         throw invalid('The URL must start with wss://.');
     const address = bare(normalise(options.address));
     if (!address.includes('@')) throw invalid('The address must have the form user@domain.');
+    if (![undefined, 'contacts', 'anybody'].includes(options.autoJoin))
+        throw invalid('autoJoin must be "contacts" or "anybody".');
     return { ...options, address };
 }

@@ -149,8 +149,9 @@ export class GroupActions {
         if (!group || !to.includes('@')) return;
         if (group.isLocal) {
             const hasResigned = await resign(connection, group);
+            const isMember = group.membership === 'occupant' || group.membership === 'invited';
             // The server learns that a member has left when her bookmark stops joining.
-            if (!hasResigned && group.membership === 'occupant' && !group.bookmark)
+            if (!hasResigned && isMember && !group.bookmark)
                 await this.#bookmark(connection, group, true);
         } else if (group.info?.features.includes(ns.MUC)) {
             // A remote server that is down must not keep the user in its group.

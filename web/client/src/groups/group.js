@@ -101,6 +101,14 @@ export class Group {
         return membershipOf({ ...this.#facts, isRemoved: false }) === 'occupant';
     }
 
+    /** Whether it depends on the inviter that the user's sessions join. */
+    get isUnanswered() {
+        return (
+            membershipOf({ ...this.#facts, isRemoved: false, isInviterTrusted: false }) ===
+            'invited'
+        );
+    }
+
     /** Joins or leaves if the membership changes. @param {Facts} changes */
     learn(changes) {
         const { membership, wantsJoin } = this;
@@ -125,12 +133,13 @@ export class Group {
         this.#reportMembers.schedule(MEMBERS_BURST_MS);
     }
 
-    /** For a session that the group does not know. */
+    /** For a session whose message the group has refused, because it does not know that session. */
     rejoin() {
         this.#forgetSession();
         // The list lacks a group without messages. Only a member can join a private one, so trying does no harm.
-        if (this.membership === 'none' && this.isLocal && !this.isPublic)
-            this.learn({ listing: 'member' });
+        const mayBeMember = this.membership === 'none' && this.isLocal && !this.isPublic;
+        if (mayBeMember || this.membership === 'invited')
+            this.learn({ listing: 'member', hasWritten: true });
         this.update();
     }
 

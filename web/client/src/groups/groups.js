@@ -27,6 +27,8 @@ export class Groups {
     cleared = new Signal();
     /** @type {Signal<string>} */
     membersChanged = new Signal();
+    /** A known group to which an invitation has arrived. @type {Signal<Group>} */
+    invited = new Signal();
     /** @type {Map<string, Group>} */
     #groups = new Map();
     #session;
@@ -74,6 +76,15 @@ export class Groups {
         const isLocal =
             address === bare(address) && domainOf(address) === this.#session.services?.rooms;
         return isLocal ? this.get(address) : this.#groups.get(address);
+    }
+
+    /** @param {import('../storage.js').Invitation} invitation */
+    addInvitation(invitation) {
+        return this.#session.storage.invitations.update((all) =>
+            [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
+                -INVITATIONS_MAX,
+            ),
+        );
     }
 
     /** @param {string} address */
@@ -203,18 +214,13 @@ export class Groups {
         const known = this.#groups.get(invitation.group);
         if (known?.isSubscribed || (known?.bookmark && known.wantsJoin)) return known.update();
         if (known?.bookmark) this.outdated.emit(known.address);
-        this.#session.storage.invitations
-            .update((all) =>
-                [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
-                    -INVITATIONS_MAX,
-                ),
-            )
-            .then(() => known?.update(), logUnexpected);
+        if (known) this.invited.emit(known);
+        this.addInvitation(invitation).then(() => known?.update(), logUnexpected);
     }
 }
 
 /** XEP-0045 §7.8.2, XEP-0249 @param {Element} stanza */
-function readInvitation(stanza) {
+export function readInvitation(stanza) {
     const sender = bare(stanza.attrs.from ?? '');
     const mediated = stanza.getChild('x', ns.MUC_USER);
     const invite = mediated?.getChild('invite');

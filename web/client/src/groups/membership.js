@@ -8,18 +8,23 @@ import { isTrue } from '../protocol/xml.js';
  * @property {boolean} [isSubscribed]
  * @property {'member' | 'left'} [listing] What the conversation list says.
  * @property {boolean} [isAdded] A private group has made the user a member, which its invitation announces.
+ * @property {boolean} [isInviterTrusted] See inviters.js.
+ * @property {boolean} [hasWritten] The user has sent a message there, which counts as an answer.
  * @property {boolean} [isRemoved] It has refused or removed the user's session.
  */
 
 /**
- * An `occupant` joins with each session. A `subscriber` (MUC/Sub) sends and receives without joining.
+ * An `occupant` joins with each session. A `subscriber` (MUC/Sub) sends and receives without joining. An `invited` user is a
+ * member, but her sessions wait for her answer.
  * @param {Facts} facts
- * @returns {'occupant' | 'subscriber' | 'removed' | 'left' | 'none'}
+ * @returns {'occupant' | 'subscriber' | 'invited' | 'removed' | 'left' | 'none'}
  */
-export function membershipOf({ bookmark, isSubscribed, listing, isAdded, isRemoved }) {
+export function membershipOf(facts) {
+    const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
     if (isRemoved) return 'removed';
     if (isTrue(bookmark?.attrs.autojoin)) return 'occupant';
     if (isSubscribed) return 'subscriber';
     if (bookmark || listing === 'left') return 'left';
-    return listing === 'member' || isAdded ? 'occupant' : 'none';
+    if (listing !== 'member' && !isAdded) return 'none';
+    return facts.isInviterTrusted || facts.hasWritten ? 'occupant' : 'invited';
 }

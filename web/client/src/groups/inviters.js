@@ -1,0 +1,84 @@
+// Decides whether a group that has made the user a member is joined before she has answered. A join shows her name and her
+// presence to the group, so a stranger's invitation waits for her.
+
+import { xml } from '../../vendor/xmpp.js';
+import { ignoreRefusal } from '../errors.js';
+import { collect } from '../messages/archive.js';
+import { domainOf } from '../protocol/address.js';
+import * as ns from '../protocol/ns.js';
+import { form } from '../protocol/xml.js';
+import { Job } from '../tasks.js';
+import { readInvitation } from './groups.js';
+
+/** @import { Parts } from '../chat.js' */
+/** @import { Connection } from '../protocol/connection.js' */
+/** @import { Group } from './group.js' */
+
+/** Besides invitations, the account's archive has only the private messages of a group. */
+const ARCHIVE_ROWS = 20;
+
+/** @param {Pick<Parts, 'session' | 'groups' | 'contacts'>} parts */
+export function followInviters({ session, groups, contacts }) {
+    const trustsAnybody = session.options.autoJoin === 'anybody';
+    /** @type {Map<Group, string>} */
+    const inviters = new Map();
+
+    /** @param {string} address */
+    const isBlocked = (address) =>
+        contacts.blocked.get().some((one) => one === address || one === domainOf(address));
+
+    /** An invitation by a command or the API names the group itself. @param {Group} group @param {string} inviter */
+    function isTrusted(group, inviter) {
+        if (isBlocked(inviter)) return false;
+        return (
+            inviter === group.address ||
+            inviter === session.account ||
+            contacts.seesPresence(inviter)
+        );
+    }
+
+    /** @param {Connection} connection @param {Group} group */
+    async function findInviter(connection, group) {
+        const archived = await readArchivedInvitation(connection, group.address);
+        const stored = session.storage.invitations.get().find((one) => one.group === group.address);
+        // Public groups, imports and the retention of archives leave members without an invitation.
+        const inviter = (archived ?? stored)?.from ?? group.address;
+        inviters.set(group, inviter);
+        group.learn({ isInviterTrusted: isTrusted(group, inviter) });
+
+        // If another device has received the invitation, the user needs it here too.
+        if (archived && !stored && group.membership === 'invited' && !isBlocked(inviter))
+            await groups.addInvitation(archived);
+    }
+
+    const job = new Job(session, async (connection) => {
+        const unanswered = groups.all().filter((group) => group.isUnanswered);
+        if (trustsAnybody)
+            return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
+
+        for (const [group, inviter] of inviters)
+            group.learn({ isInviterTrusted: isTrusted(group, inviter) });
+        const unknown = unanswered.filter((group) => !inviters.has(group));
+        await Promise.all(unknown.map((group) => findInviter(connection, group)));
+    });
+    groups.invited.on((group) => inviters.delete(group));
+    for (const { on } of [session.online, groups.changed, contacts.renamed])
+        on(() => job.schedule());
+    for (const { subscribe } of [session.storage.invitations, contacts.blocked])
+        subscribe(() => job.schedule());
+}
+
+/** The newest invitation that the group itself has sent to the account. @param {Connection} connection @param {string} group */
+async function readArchivedInvitation(connection, group) {
+    const filter = form({ FORM_TYPE: ns.MAM, with: group });
+    const paging = xml('set', { xmlns: ns.RSM }, xml('max', {}, `${ARCHIVE_ROWS}`), xml('before'));
+    const page = await collect(connection, 'set', connection.account, (queryid) =>
+        xml('query', { xmlns: ns.MAM, queryid }, filter, paging),
+    ).catch(ignoreRefusal);
+
+    const invitations = page?.results.flatMap((result) => {
+        const message = result.getChild('result')?.getChild('forwarded')?.getChild('message');
+        return (message?.attrs.from === group && readInvitation(message)) || [];
+    });
+    return invitations?.at(-1);
+}
