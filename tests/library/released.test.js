@@ -1,6 +1,14 @@
 // What was released keeps working: programs for its API, the last release's library, and the stores in tests/released.
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { describe, test } from "node:test";
 import { fileStore } from "../../web/client/src/stores/file.js";
 import * as last from "./released/last.js";
@@ -14,8 +22,9 @@ import {
   REPOSITORY,
   WebSocket,
 } from "./support/devices.js";
+import { omemo, sendAs } from "./support/encrypted.js";
 import { Proxy } from "./support/proxy.js";
-import { Eider, PASSWORD, run, scratch } from "./support/servers.js";
+import { Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
 
 const CURRENT = `${REPOSITORY}/web/client`;
 const RELEASED = `${REPOSITORY}/tests/released`;
@@ -36,22 +45,28 @@ async function compile(name, text, directory) {
   }).catch((error) => assert.fail(`with ${directory}: ${error.stdout || error}`));
 }
 
-/** It also runs in the browser. The recorded token is of another server, so the first client only reads. */
-async function openStore(createChat, { deadUrl, ...options }, password) {
+/** Like the next function, it also runs in the browser. The recorded token is of another server, so the first client only reads. */
+async function openStore({ createChat, omemo }, { deadUrl, password, isEncrypted, ...options }) {
   const pause = () => new Promise((resolve) => setTimeout(resolve, 25));
-  const offline = createChat({ ...options, url: deadUrl });
+  const start = (more) =>
+    createChat({ ...options, encryption: isEncrypted ? omemo() : undefined, ...more });
+  const offline = start({ url: deadUrl });
   while (offline.status.get().state === "connecting") await pause();
   const found = {
     unsent: offline.unsent.get().map(({ state }) => state),
     draft: offline.conversation("bert@localhost").draft.get(),
     invitations: offline.groups.invitations.get().map(({ name }) => name),
+    // Unlike the preview of a waiting message, the name can come only from the stored list.
+    listedName:
+      offline.conversations.get()?.find(({ address }) => address === "carla@localhost")?.name ??
+      null,
   };
   await offline.close();
 
   const rewriteUploadUrl = (url) =>
     url.replace(/^https:\/\/[^/]+/, `http://${new URL(options.url).host}`);
   for (let starts = 0; starts < 2; starts++) {
-    const chat = createChat({ ...options, password, rewriteUploadUrl });
+    const chat = start({ password, rewriteUploadUrl });
     while (
       chat.status.get().state === "connecting" ||
       chat.unsent.get().some(({ state }) => state === "queued")
@@ -62,23 +77,39 @@ async function openStore(createChat, { deadUrl, ...options }, password) {
   return found;
 }
 
-const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
-const openInNode = (options) => openStore(library.createChat, options, PASSWORD);
+async function readEncrypted({ createChat, omemo }, options) {
+  const encryption = omemo();
+  const chat = createChat({ ...options, encryption });
+  const timeline = chat.conversation("carla@localhost").timeline();
+  while (timeline.get().isLoading || !encryption.device.get())
+    await new Promise((resolve) => setTimeout(resolve, 25));
+  const texts = timeline
+    .get()
+    .messages.map((message) => message.encryption.problem ?? message.text);
+  const device = encryption.device.get();
+  await chat.close();
+  return { device, texts };
+}
 
-/** By the name of the store's account. */
+const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
+const inNode = (store) => (work, options) =>
+  work({ ...library, omemo }, { ...options, WebSocket, store });
+
+async function storeWith(texts) {
+  const store = library.memoryStore();
+  for (const [key, text] of Object.entries(texts)) await store.update(key, () => Buffer.from(text));
+  return store;
+}
+
+/** By the name of the store's account. Each returns a function that calls one of those above with that store. */
 const STORES = {
-  files(t, directory, options) {
+  files(t, directory) {
     const copy = scratch();
     cpSync(`${directory}/files`, copy, { recursive: true });
-    return openInNode({ ...options, WebSocket, store: fileStore(copy) });
+    return inNode(fileStore(copy));
   },
-  async custom(t, directory, options) {
-    const store = library.memoryStore();
-    for (const [key, text] of Object.entries(readJson(`${directory}/custom.json`)))
-      await store.update(key, () => Buffer.from(text));
-    return openInNode({ ...options, WebSocket, store });
-  },
-  async browser(t, directory, options) {
+  custom: async (t, directory) => inNode(await storeWith(readJson(`${directory}/custom.json`))),
+  async browser(t, directory) {
     const browser = await launchChromium();
     t.after(() => browser.close());
     const page = await browser.newPage();
@@ -101,10 +132,45 @@ const STORES = {
       },
       readJson(`${directory}/indexed-db.json`),
     );
-    return page.evaluate(`import("/index.js").then(({ createChat, indexedDbStore }) =>
-      (${openStore})(createChat, { ...${JSON.stringify(options)}, store: indexedDbStore() }, "${PASSWORD}"))`);
+    return (work, options) =>
+      page.evaluate(`Promise.all([import("/index.js"), import("/omemo/index.js")]).then(([library, { omemo }]) =>
+        (${work})({ ...library, omemo }, { ...${JSON.stringify(options)}, store: library.indexedDbStore() }))`);
   },
 };
+
+/** The other end of the recorded sessions, with the last release's library. */
+async function startCarla(t, server, texts) {
+  const encryption = last.omemo();
+  const options = { library: last.library, store: await storeWith(texts), encryption };
+  const carla = await deviceOf(t, { server, address: await server.addUser("carla") }, options);
+  await eventually(() => Boolean(encryption.device.get()));
+  return carla;
+}
+
+/** The recordings have no server, so this puts their ciphertexts into the archives. */
+async function replay(carla, address, history) {
+  for (const [number, { from, encrypted }] of history.entries()) {
+    const to = from === address ? carla.address : address;
+    const content = `${encrypted}<store xmlns='urn:xmpp:hints'/>`;
+    await sendAs(
+      carla.server,
+      from,
+      `<message to='${to}' type='chat' id='old${number}'>${content}</message>`,
+    );
+  }
+}
+
+async function continuesSession(carla, call, options, { device, history }) {
+  const { address } = options;
+  await carla.sees(address, "Waiting secret");
+  await carla.say(address, "Reply");
+  const texts = ["Secret", "Answer", "Unread", "Waiting secret", "Reply"];
+  assert.deepEqual(await call(readEncrypted, options), { device, texts });
+
+  const headers = await archivedTexts(carla.server, address, address, /(<header.*<\/header>)/s);
+  assert.equal(headers.length, texts.length);
+  assert.doesNotMatch(headers.slice(history.length).join(), /prekey=/);
+}
 
 describe("released versions", { concurrency: 3 }, () => {
   test("a program for the last release's API compiles against that and the current one", async () => {
@@ -112,10 +178,10 @@ describe("released versions", { concurrency: 3 }, () => {
     for (const directory of [last.directory, CURRENT])
       await compile("program.mts", program, directory);
 
-    const declarations = readFileSync(`${last.directory}/api.d.ts`, "utf8").replace(
-      /\/\*\*.*?\*\/|\/\/[^\n]*/gs,
-      "",
-    );
+    const declarations = ["api", "omemo"]
+      .map((name) => readFileSync(`${last.directory}/${name}.d.ts`, "utf8"))
+      .join("\n")
+      .replace(/\/\*\*.*?\*\/|\/\/[^\n]*/gs, "");
     const names = [...declarations.matchAll(/^(?:export \w+| {4}readonly| {3}) (\w+)/gm)].map(
       (match) => match[1],
     );
@@ -198,27 +264,39 @@ describe("released versions", { concurrency: 3 }, () => {
       // All recordings have the same accounts.
       const own = index === 0 ? server : await new Eider({ number: index }).start();
       await own.addUser("bert");
-      for (const [name, open] of Object.entries(STORES)) {
+      const directory = `${RELEASED}/${release}`;
+      // The library has had encryption and a stored list since 0.5.0.
+      const recorded =
+        existsSync(`${directory}/encryption.json`) && readJson(`${directory}/encryption.json`);
+      const carla = recorded && (await startCarla(t, own, recorded.carla));
+      for (const [name, load] of Object.entries(STORES)) {
         await t.test(`${release}: ${name}`, { timeout: 180_000 }, async (t) => {
           const address = await own.addUser(name);
-          const found = await open(t, `${RELEASED}/${release}`, {
-            url: `ws://127.0.0.1:${own.port}/ws`,
+          const options = { url: `ws://127.0.0.1:${own.port}/ws`, address };
+          if (recorded) await replay(carla, address, recorded.accounts[address].history);
+          const call = await load(t, directory);
+          const found = await call(openStore, {
+            ...options,
             deadUrl: dead.url,
-            address,
+            password: PASSWORD,
+            isEncrypted: Boolean(recorded),
           });
           assert.deepEqual(found, {
-            unsent: ["queued", "queued"],
+            unsent: Array(recorded ? 3 : 2).fill("queued"),
             draft: "Unfinished",
             invitations: ["Trip"],
+            listedName: recorded ? "Carla Ruiz" : null,
           });
 
-          const [text, file, ...others] = await archivedTexts(own, address);
+          const bodies = await archivedTexts(own, address);
+          const [text, file, ...others] = bodies.filter((body) => !body.includes("OMEMO"));
           assert.deepEqual([text, file.split("\n")[0], others], ["Waiting 🎉", "Look", []]);
           const { pathname } = new URL(file.split("\n")[1]);
           assert.equal(
             await (await fetch(`http://127.0.0.1:${own.port}${pathname}`)).text(),
             "content",
           );
+          if (recorded) await continuesSession(carla, call, options, recorded.accounts[address]);
         });
       }
     }

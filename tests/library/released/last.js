@@ -23,3 +23,4 @@ await run("tar", ["-xf", "library.tar"], { cwd: directory });
 
 export const library = await import(`${directory}/index.js`);
 export const { fileStore } = await import(`${directory}/src/stores/file.js`);
+export const { omemo } = await import(`${directory}/omemo/index.js`);

@@ -1,7 +1,9 @@
-// An app that uses all of the API of 0.4.0. It is compiled, but not run. Add to it after a release, and change nothing.
+// An app that uses all of the API of 0.5.0. It is compiled, but not run. Add to it after a release, and change nothing.
 import { ChatError, createChat, indexedDbStore, memoryStore, register } from "eider-client";
 import type * as api from "eider-client";
 import { fileStore } from "eider-client/node";
+import { omemo } from "eider-client/omemo";
+import type * as e2e from "eider-client/omemo";
 
 /** An app can have a `switch` that must be exhaustive, so these unions may not grow either. */
 type Same<A, B> = [A, B] extends [B, A] ? true : false;
@@ -191,4 +193,94 @@ async function notify(push: api.Push, pubsub: api.Pubsub) {
     for (const { id, payload } of watch(node)) is<[string, api.XmlElement | undefined]>([id, payload]);
     is<void>(await node.close());
   }
+}
+
+// Since 0.5.0
+
+export const laterUnions: true[] = [
+  true satisfies Same<NonNullable<api.Message["event"]>["type"], "joined" | "left" | "removed">,
+  true satisfies Same<
+    NonNullable<api.Message["encryption"]>["problem"],
+    "untrusted" | "not-for-this-device" | "failed" | undefined
+  >,
+  true satisfies Same<e2e.Trust, "trusted" | "verified" | "distrusted" | "changed">,
+  true satisfies Same<e2e.DeviceNotice["type"], "new-device" | "changed-key">,
+];
+
+const fileInfo: api.FileInfo = { name: "map.png", type: "image/png", size: 1, width: 800, height: 600 };
+const sendOptions: api.SendOptions = { waitUntilStored: true, mayBeOvertaken: true, separateCaption: true };
+const pushToken: api.PushToken = { service: "apns", token: "", silent: false, sandbox: true };
+is<api.FileInfo>({ name: "" });
+is<api.SendOptions>({});
+is<api.MemberRights>({ assignableRoles: ["admin"], mayBeMuted: true });
+is<api.GroupRights>({ role: "none", mayInvite: false, mayEdit: false, mayModerate: false, mayDelete: false, isLastOwner: false });
+is<e2e.EncryptedConversation>({ address: "", isEncrypted: true, leftOut: [] });
+is<e2e.Device>({ id: 1, fingerprint: "", trust: "changed", isThisDevice: false });
+is<e2e.DeviceNotice>({ type: "new-device", person: "", device: 1, time: 0 });
+
+export async function startEncrypted(): Promise<api.Chat[]> {
+  const store: api.Store = { ...sharedStore, lock: <T,>(name: string, work: () => Promise<T>) => work() };
+  is<number | undefined>(await store.lock?.("name", async () => 1));
+  const options: e2e.OmemoOptions = { isOff: true };
+  const encryption: api.Encryption = omemo(options);
+  is<string>(encryption.protocol);
+  return [omemo(), Promise.resolve(encryption), Promise.resolve(undefined)].map((encryption) =>
+    createChat({ url: "wss://example.org/ws", address: "anna@example.org", store, encryption }),
+  );
+}
+
+export function showDetails(message: api.Message) {
+  const { file, moreFiles = [], replyTo, event, encryption, readBy = [] } = message;
+  for (const one of [file, replyTo?.file, ...moreFiles]) {
+    is<Text>(one?.name, one?.type, one?.url);
+    is<number | undefined>(one?.size, one?.width, one?.height);
+  }
+  is<Text>(message.captionOf, message.ids.source, event?.type, event?.address, encryption?.problem);
+  is<boolean | undefined>(message.isForwarded, message.isUnstyled, replyTo?.isRetracted, replyTo?.isEncrypted);
+  is<number | undefined>(encryption?.device);
+  for (const { address, nickname } of readBy) is<Text>(address, nickname);
+}
+
+export async function useMore(chat: api.Chat, conversation: api.Conversation) {
+  is<boolean>(watch(chat.isListCurrent));
+  is<number>(watch(chat.unread));
+  is<number | undefined>(chat.maxFileBytes());
+  is<() => void>(chat.onRetraction((address) => is<string>(address)));
+  for (const { mayRejoin } of watch(chat.conversations) ?? []) is<boolean | undefined>(mayRejoin);
+  is<void>(await chat.people.report(sample, "abuse", { includesText: true }));
+  is<void>(await chat.push.enable(pushToken), await chat.push.enable({ service: "fcm", token: "" }));
+
+  is<api.Timeline>(conversation.timeline({ events: true }));
+  const attachments: api.Attachment[] = [{ ...fileInfo, blob: new Blob() }, { name: "", uri: "" }, { name: "", url: "" }];
+  for (const attachment of attachments) is<string>(await conversation.send({ attachment }, sendOptions));
+  is<string>(await conversation.forward(sample), await conversation.forward(sample, { ...sendOptions, mayBeUnencrypted: true }));
+  is<void>(await conversation.edit(sample, "", { mentions: [mention] }));
+  is<void>(await conversation.setReactions(sample, [], { mayBeUnencrypted: true }));
+}
+
+export async function manage(groups: api.Groups) {
+  const { role, mayInvite, mayEdit, mayModerate, mayDelete, isLastOwner } = await groups.rights("");
+  is<api.Role>(role);
+  is<boolean>(mayInvite, mayEdit, mayModerate, mayDelete, isLastOwner);
+  for (const member of await groups.members("")) {
+    is<[readonly api.Role[], boolean]>([member.assignableRoles, member.mayBeMuted]);
+    is<void>(await groups.setMuted("", member, true), await groups.setMuted("", { nickname: "" }, false));
+  }
+  is<void>(await groups.delete(""));
+}
+
+export async function encrypt(encryption: e2e.Omemo) {
+  is<{ id: number; fingerprint: string } | undefined>(watch(encryption.device));
+  for (const { address, isEncrypted, leftOut } of watch(encryption.conversations))
+    is<[string, boolean, readonly string[]]>([address, isEncrypted, leftOut]);
+  for (const { type, person, device, time } of watch(encryption.notices))
+    is<[string, string, number, number]>([type, person, device, time]);
+  is<string[]>(await encryption.withoutKeys(""));
+  is<void>(await encryption.setEncrypted("", true), await encryption.leaveOut("", [""] as const), await encryption.dismiss(""));
+  for (const { id, fingerprint, trust, isThisDevice } of await encryption.devices("")) {
+    is<[number, string, e2e.Trust, boolean]>([id, fingerprint, trust, isThisDevice]);
+    for (const choice of ["trusted", "verified", "distrusted"] as const)
+      is<void>(await encryption.setTrust("", { id, fingerprint }, choice));
+  }
+  is<Blob>(await encryption.download(""), await encryption.download("", { signal: AbortSignal.abort() }));
 }

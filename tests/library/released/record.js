@@ -1,26 +1,53 @@
 // Lets the last release's library fill each kind of store, and writes them to a directory for tests/released.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { launchChromium, serveLibrary } from "../support/chromium.js";
-import { Device } from "../support/devices.js";
+import { archivedTexts, Device, equals } from "../support/devices.js";
+import { Puppet } from "../support/encrypted.js";
 import { Proxy } from "../support/proxy.js";
-import { Eider, PASSWORD } from "../support/servers.js";
+import { Eider, eventually, PASSWORD } from "../support/servers.js";
 import * as last from "./last.js";
 
 const [output] = process.argv.slice(2);
 const server = await new Eider().start();
+const save = (name, value) =>
+  writeFileSync(`${output}/${name}`, `${JSON.stringify(value, null, 2)}\n`);
+const asTexts = (stored) =>
+  Object.fromEntries(
+    [...stored].flatMap(([key, value]) => (value ? [[key, `${Buffer.from(value)}`]] : [])),
+  );
+
+async function startDevice(address, options) {
+  const encryption = last.omemo();
+  const device = await Device.create(server, address, {
+    library: last.library,
+    encryption,
+    ...options,
+  });
+  return Object.assign(device, { encryption });
+}
+
 const bert = await (
   await Device.create(server, await server.addUser("bert"), { library: last.library })
 ).online();
-const save = (name, value) =>
-  writeFileSync(`${output}/${name}`, `${JSON.stringify(value, null, 2)}\n`);
+const carla = await (await startDevice(await server.addUser("carla"))).online();
+/** By account, its OMEMO device and the ciphertexts of its chat with Carla. */
+const accounts = {};
 
-/** Like the next two functions, this also runs in the browser. */
-async function logIn(chat) {
-  while (chat.groups.invitations.get()[0]?.name !== "Trip")
+/** Like the next three functions, this also runs in the browser. */
+async function logIn({ chat, encryption }) {
+  while (chat.groups.invitations.get()[0]?.name !== "Trip" || !encryption.device.get())
     await new Promise((resolve) => setTimeout(resolve, 50));
+  return encryption.device.get();
 }
 
-async function writeOffline(chat) {
+async function answer({ chat }) {
+  const isListed = ({ name, latest }) => name === "Carla Ruiz" && latest.text === "Secret";
+  while (!chat.conversations.get()?.some(isListed))
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  await chat.conversation("carla@localhost").send({ text: "Answer" }, { waitUntilStored: true });
+}
+
+async function writeOffline({ chat }) {
   const conversation = chat.conversation("bert@localhost");
   await conversation.send({ text: "Waiting 🎉" });
   await conversation.send({
@@ -28,6 +55,7 @@ async function writeOffline(chat) {
     file: new File(["content"], "note.txt", { type: "text/plain" }),
   });
   await conversation.setDraft("Unfinished");
+  await chat.conversation("carla@localhost").send({ text: "Waiting secret" });
   await chat.close();
 }
 
@@ -56,46 +84,80 @@ async function invited(name) {
   return address;
 }
 
-function disconnect(proxy) {
-  proxy.isDown = true;
-  proxy.cut();
+/** After 28 sessions, the ids of the prekeys differ in length, and 0.5.0 cannot load its own keys any more. */
+async function usePreKeys({ address, stored, encryption }) {
+  const puppet = await new Puppet(server, await server.addUser("dora"), 7).publish();
+  const used = () =>
+    JSON.parse(Buffer.from(stored.get(`${address}/omemo/keys`))).usedPreKeys.length;
+  for (let count = used(); count < 28; count++) {
+    puppet.meet({ address, id: encryption.device.get().id, browser: { values: stored } });
+    await puppet.say(address, "Hello");
+    await equals(used, count + 1);
+  }
 }
 
-async function inNode(name, options) {
-  const device = await Device.create(server, await invited(name), {
-    library: last.library,
-    ...options,
-  });
-  await logIn(device.chat);
-  disconnect(device.proxy);
-  await writeOffline(device.chat);
-  return device;
+/** `evaluate` calls a function with the client. */
+async function fill(address, proxy, evaluate, beforeDisconnect) {
+  const device = await evaluate(logIn);
+  await carla.encryption.setEncrypted(address, true);
+  await carla.say(address, "Secret");
+  await evaluate(answer);
+  await carla.sees(address, "Answer");
+  await beforeDisconnect?.();
+  proxy.isDown = true;
+  proxy.cut();
+  await evaluate(writeOffline);
+  // The store has no key for this message, but the session that yields it.
+  await carla.say(address, "Unread");
+
+  const messages = await archivedTexts(
+    server,
+    address,
+    address,
+    /<forwarded.*(<message.*<\/encrypted>)/s,
+  );
+  const history = messages
+    .map((message) => ({
+      from: message.match(/from=.([^/"']+)/)[1],
+      encrypted: message.match(/<encrypted.*/s)[0],
+    }))
+    .filter(({ from }) => from === address || from === carla.address);
+  accounts[address] = { device, history };
 }
 
 mkdirSync(output, { recursive: true });
-await inNode("files", { store: last.fileStore(`${output}/files`) });
+await carla.chat.people.setProfile({ name: "Carla Ruiz" });
+await eventually(() => Boolean(carla.encryption.device.get()));
 
-const { stored } = await inNode("custom");
-save(
-  "custom.json",
-  Object.fromEntries(
-    [...stored].flatMap(([key, value]) => (value ? [[key, `${Buffer.from(value)}`]] : [])),
-  ),
+const files = await startDevice(await invited("files"), {
+  store: last.fileStore(`${output}/files`),
+});
+await fill(files.address, files.proxy, (work) => work(files));
+
+const custom = await startDevice(await invited("custom"));
+await fill(
+  custom.address,
+  custom.proxy,
+  (work) => work(custom),
+  () => usePreKeys(custom),
 );
+save("custom.json", asTexts(custom.stored));
 
 const browser = await launchChromium();
 const page = await browser.newPage();
 const proxy = await Proxy.start(() => server.port);
+const address = await invited("browser");
 await page.goto(serveLibrary(last.directory));
-const chat = await page.evaluateHandle(
+const client = await page.evaluateHandle(
   async (options) => {
     const { createChat, indexedDbStore } = await import("/index.js");
-    return createChat({ ...options, store: indexedDbStore() });
+    const encryption = (await import("/omemo/index.js")).omemo();
+    return { chat: createChat({ ...options, store: indexedDbStore(), encryption }), encryption };
   },
-  { url: proxy.url, address: await invited("browser"), password: PASSWORD },
+  { url: proxy.url, address, password: PASSWORD },
 );
-await chat.evaluate(logIn);
-disconnect(proxy);
-await chat.evaluate(writeOffline);
+await fill(address, proxy, (work) => client.evaluate(work));
 save("indexed-db.json", await page.evaluate(dumpDatabases));
-await Promise.all([browser.close(), bert.chat.close()]);
+
+await Promise.all([browser.close(), bert.chat.close(), carla.chat.close()]);
+save("encryption.json", { accounts, carla: asTexts(carla.stored) });
