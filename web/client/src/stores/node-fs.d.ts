@@ -6,7 +6,6 @@ declare module 'node:fs/promises' {
         options: { recursive: boolean; mode?: number },
     ): Promise<unknown>;
     export function open(path: string): Promise<{ sync(): Promise<void>; close(): Promise<void> }>;
-    export function readdir(path: string, options: { recursive: boolean }): Promise<string[]>;
     export function readFile(path: string): Promise<Uint8Array>;
     export function readFile(path: string, encoding: 'utf8'): Promise<string>;
     export function rename(from: string, to: string): Promise<void>;
