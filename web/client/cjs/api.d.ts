@@ -24,6 +24,11 @@ export interface Options {
     store?: Store;
     /** From `omemo()` in `eider-client/omemo`. With a promise, the stored list shows while that code is loading. */
     encryption?: Encryption | Promise<Encryption | undefined>;
+    /**
+     * Whose invitation to a private group is followed before the user has answered. The default, `contacts`, includes
+     * administrators and the backend. With `anybody`, a stranger can learn the user's name and presence.
+     */
+    autoJoin?: 'contacts' | 'anybody';
     /** The names in the user's list of devices. */
     device?: { software: string; name?: string };
     /** Changes the URL to which a file is uploaded, or from which the library downloads it, for example to that of a proxy. */

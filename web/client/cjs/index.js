@@ -25,7 +25,7 @@ __export(index_exports, {
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_E3B4JWXW = require("./chunk-E3B4JWXW.js");
+var import_chunk_LGJ4LO25 = require("./chunk-LGJ4LO25.js");
 var import_chunk_RJOSATGT = require("./chunk-RJOSATGT.js");
 function decryptRows(cipher, rows, source = "archive") {
   return Promise.all(
@@ -36,18 +36,18 @@ function decryptRows(cipher, rows, source = "archive") {
   );
 }
 function assertCipher(cipher, entry) {
-  const needsCipher = entry.isEncrypted || (0, import_chunk_E3B4JWXW.isEncryptedUrl)(entry.url ?? entry.uri);
+  const needsCipher = entry.isEncrypted || (0, import_chunk_LGJ4LO25.isEncryptedUrl)(entry.url ?? entry.uri);
   if (needsCipher && !cipher)
     throw new import_chunk_RJOSATGT.ChatError("cannot-encrypt", "This client was started without encryption.");
 }
 async function stanzaFor(cipher, connection, entry, isGroup) {
   assertCipher(cipher, entry);
-  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_E3B4JWXW.compose)(entry, isGroup);
+  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_LGJ4LO25.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_E3B4JWXW.randomId)();
+  const id = (0, import_chunk_LGJ4LO25.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
@@ -65,7 +65,7 @@ function readRow(stanza, reader) {
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_E3B4JWXW.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_LGJ4LO25.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
@@ -94,25 +94,25 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_E3B4JWXW.form)({
+    const filter = (0, import_chunk_LGJ4LO25.form)({
       FORM_TYPE: import_chunk_RJOSATGT.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
       "{urn:xmpp:fulltext:0}fulltext": words,
       "{urn:eider:mam:0}changes-of": changesOf
     });
-    const paging = (0, import_chunk_E3B4JWXW.export_xml)(
+    const paging = (0, import_chunk_LGJ4LO25.export_xml)(
       "set",
       { xmlns: import_chunk_RJOSATGT.RSM },
-      (0, import_chunk_E3B4JWXW.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_E3B4JWXW.export_xml)("before", {}, before),
-      after && (0, import_chunk_E3B4JWXW.export_xml)("after", {}, after)
+      (0, import_chunk_LGJ4LO25.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_LGJ4LO25.export_xml)("before", {}, before),
+      after && (0, import_chunk_LGJ4LO25.export_xml)("after", {}, after)
     );
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MAM, queryid }, filter, paging)
+      (queryid) => (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MAM, queryid }, filter, paging)
     ).catch(import_chunk_RJOSATGT.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
@@ -123,7 +123,7 @@ var Archive = class {
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
     return {
       rows: rows.slice(deleted),
-      isComplete: (0, import_chunk_E3B4JWXW.isTrue)(fin?.attrs.complete) || rows.length === 0 || deleted > 0
+      isComplete: (0, import_chunk_LGJ4LO25.isTrue)(fin?.attrs.complete) || rows.length === 0 || deleted > 0
     };
   }
   /**
@@ -149,7 +149,7 @@ var Archive = class {
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_E3B4JWXW.export_xml)("prefs", { xmlns: import_chunk_RJOSATGT.MAM })).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("prefs", { xmlns: import_chunk_RJOSATGT.MAM })).catch(import_chunk_RJOSATGT.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -165,14 +165,14 @@ function readFlags(state) {
     /** @type {const} */
     ["pinned", "muted", "archived"]
   ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_E3B4JWXW.isTrue)(attrs[name]);
+    if (attrs[name]) flags[name] = (0, import_chunk_LGJ4LO25.isTrue)(attrs[name]);
   }
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_E3B4JWXW.isTrue)(attrs.read);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_LGJ4LO25.isTrue)(attrs.read);
   return flags;
 }
 function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) {
   const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_E3B4JWXW.export_xml)("conversation", {
+  return (0, import_chunk_LGJ4LO25.export_xml)("conversation", {
     xmlns: import_chunk_RJOSATGT.CONVERSATIONS,
     jid,
     pinned,
@@ -183,21 +183,21 @@ function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) 
   });
 }
 async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_E3B4JWXW.export_xml)("mute", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const list = await session.cache.get(connection, (0, import_chunk_LGJ4LO25.export_xml)("mute", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })).catch(import_chunk_RJOSATGT.ignoreRefusal);
   return list?.getChildren("chat").map(({ attrs }) => attrs.jid ?? "") ?? [];
 }
 async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_E3B4JWXW.export_xml)(
+  const paging = (0, import_chunk_LGJ4LO25.export_xml)(
     "set",
     { xmlns: import_chunk_RJOSATGT.RSM },
-    (0, import_chunk_E3B4JWXW.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_E3B4JWXW.export_xml)("after", {}, after)
+    (0, import_chunk_LGJ4LO25.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_LGJ4LO25.export_xml)("after", {}, after)
   );
-  const items = addresses.map((jid) => (0, import_chunk_E3B4JWXW.export_xml)("item", { jid }));
-  const request = (0, import_chunk_E3B4JWXW.export_xml)(
+  const items = addresses.map((jid) => (0, import_chunk_LGJ4LO25.export_xml)("item", { jid }));
+  const request = (0, import_chunk_LGJ4LO25.export_xml)(
     "inbox",
     { xmlns: import_chunk_RJOSATGT.INBOX },
-    (0, import_chunk_E3B4JWXW.export_xml)("select", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS }, items),
+    (0, import_chunk_LGJ4LO25.export_xml)("select", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS }, items),
     paging
   );
   const { results, fin } = await collect(connection, "get", connection.account, () => request);
@@ -211,6 +211,17 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
     unread: Number(fin?.attrs["all-unread"])
   };
 }
+async function readLatest(result, groups) {
+  const row = readRow(result, groups);
+  try {
+    const [{ record }] = await decryptRows(groups.cipher, [row], "list");
+    return record;
+  } catch (error) {
+    if (error instanceof import_chunk_RJOSATGT.ChatError) throw error;
+    (0, import_chunk_RJOSATGT.logUnexpected)(error);
+    return row.record;
+  }
+}
 async function readEntries(results, groups) {
   const entries = /* @__PURE__ */ new Map();
   for (const result of results) {
@@ -220,18 +231,14 @@ async function readEntries(results, groups) {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     const isGroup = message?.attrs.type === "groupchat";
     if (isGroup) groups.get(address);
-    const [{ record: latest }] = await decryptRows(
-      groups.cipher,
-      [readRow(result, groups)],
-      "list"
-    );
+    const latest = await readLatest(result, groups);
     const fields = {
       ...readFlags(state),
       version: entry?.getChild("version", import_chunk_RJOSATGT.CONVERSATIONS)?.text(),
       name: state?.attrs.name,
       isGroup,
       isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_E3B4JWXW.isTrue)(state?.attrs.left),
+      left: (0, import_chunk_LGJ4LO25.isTrue)(state?.attrs.left),
       mutedUntil: Date.parse(state?.attrs["muted-until"] ?? "") || void 0,
       unread: Number(entry?.attrs.unread) || 0,
       latest
@@ -289,23 +296,23 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_E3B4JWXW.readPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_LGJ4LO25.readPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, address))?.getChild(
     "conference",
     import_chunk_RJOSATGT.BOOKMARKS
   );
   if (!stored) return;
   const extensions = stored.getChild("extensions");
   const old = extensions?.getChild("marks", import_chunk_RJOSATGT.EIDER_CLIENT);
-  const marks = (0, import_chunk_E3B4JWXW.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_RJOSATGT.EIDER_CLIENT });
+  const marks = (0, import_chunk_LGJ4LO25.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_RJOSATGT.EIDER_CLIENT });
   const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
   const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_E3B4JWXW.export_xml)(
+  const bookmark = (0, import_chunk_LGJ4LO25.export_xml)(
     "conference",
     stored.attrs,
     settings,
-    (0, import_chunk_E3B4JWXW.export_xml)("extensions", {}, otherExtensions, marks)
+    (0, import_chunk_LGJ4LO25.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_E3B4JWXW.publishPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, (0, import_chunk_E3B4JWXW.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_LGJ4LO25.publishPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, (0, import_chunk_LGJ4LO25.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 function readUpTo(message, timeline, unread) {
@@ -372,7 +379,7 @@ function withReaders(all) {
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
     if (readBy.length === 0 || message.event) return message;
-    if (!folded.asRead || !(0, import_chunk_E3B4JWXW.isEqual)(folded.asRead.readBy, readBy))
+    if (!folded.asRead || !(0, import_chunk_LGJ4LO25.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -391,8 +398,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_E3B4JWXW.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_E3B4JWXW.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_LGJ4LO25.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_LGJ4LO25.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -492,7 +499,7 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_E3B4JWXW.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_LGJ4LO25.OWN, id) ?? this.sentBy("peer", id);
   }
 };
 function noteFailure(item, change) {
@@ -521,7 +528,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_E3B4JWXW.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_LGJ4LO25.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -536,7 +543,7 @@ function retract(index, record) {
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
   if (!item || record.isUnverified || noteFailure(item, record)) return;
-  if (record.author === import_chunk_E3B4JWXW.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (record.author === import_chunk_LGJ4LO25.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
@@ -551,7 +558,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_E3B4JWXW.OWN || author === import_chunk_E3B4JWXW.ROOM) return;
+  if (!item || author === import_chunk_LGJ4LO25.OWN || author === import_chunk_LGJ4LO25.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -562,7 +569,7 @@ function summariseReactions({ reactions }) {
     for (const emoji of emojis) {
       const summary = summaries.get(emoji) ?? { emoji, senders: [], isOwn: false };
       summary.senders.push(name);
-      summary.isOwn ||= author === import_chunk_E3B4JWXW.OWN;
+      summary.isOwn ||= author === import_chunk_LGJ4LO25.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -596,7 +603,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_E3B4JWXW.OWN;
+  const isOwn = record.author === import_chunk_LGJ4LO25.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -732,7 +739,7 @@ var STEP_MESSAGES = 20;
 var STEP_PAGES_MAX = 20;
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_E3B4JWXW.Value(
+  #state = new import_chunk_LGJ4LO25.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -777,7 +784,7 @@ var Timeline = class {
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_E3B4JWXW.Value(outbox.records(address));
+    this.#unsent = new import_chunk_LGJ4LO25.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => {
@@ -922,7 +929,7 @@ var Timeline = class {
     const { feed, outbox } = this.#parts;
     const archived = recordsOf(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_E3B4JWXW.reuse)(
+    const unsent = (0, import_chunk_LGJ4LO25.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
@@ -938,14 +945,14 @@ var Timeline = class {
     if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_E3B4JWXW.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_LGJ4LO25.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  names = new import_chunk_E3B4JWXW.Value(
+  names = new import_chunk_LGJ4LO25.Value(
     /** @type {string[]} */
     []
   );
@@ -964,7 +971,7 @@ var Typing = class {
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
       const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_RJOSATGT.CHAT_STATES);
-      if (record.author === import_chunk_E3B4JWXW.OWN) {
+      if (record.author === import_chunk_LGJ4LO25.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         this.#note(record.nickname ?? address, state?.name === "composing");
@@ -976,8 +983,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_E3B4JWXW.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_RJOSATGT.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_E3B4JWXW.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_LGJ4LO25.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_RJOSATGT.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_LGJ4LO25.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {string} name @param {boolean} isTyping */
   #note(name, isTyping) {
@@ -1008,14 +1015,14 @@ function checkAttachment({ file, attachment }) {
   }
   if (blob?.size === 0) throw (0, import_chunk_RJOSATGT.invalid)("The file is empty.");
   if (uri && typeof uri !== "string") throw (0, import_chunk_RJOSATGT.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_E3B4JWXW.isWebUrl)(url)))
+  if (url && (typeof url !== "string" || !(0, import_chunk_LGJ4LO25.isWebUrl)(url)))
     throw (0, import_chunk_RJOSATGT.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_E3B4JWXW.infoOf)({
+  const info = (0, import_chunk_LGJ4LO25.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_E3B4JWXW.NUMBERS) {
+  for (const field of import_chunk_LGJ4LO25.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
       throw (0, import_chunk_RJOSATGT.invalid)(`The file's ${field} must be a whole number.`);
@@ -1031,11 +1038,11 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_E3B4JWXW.keepMentions)(message, text);
+  const mentions = (0, import_chunk_LGJ4LO25.keepMentions)(message, text);
   const isEncrypted2 = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_E3B4JWXW.infoOf)(file),
+    file: file && (0, import_chunk_LGJ4LO25.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
@@ -1058,7 +1065,7 @@ var Conversation = class {
     this.#parts = parts;
     this.#typing = new Typing(parts, address);
     this.typing = this.#typing.names;
-    this.draft = (0, import_chunk_E3B4JWXW.derive)(
+    this.draft = (0, import_chunk_LGJ4LO25.derive)(
       parts.session.storage.drafts,
       (all) => all.find((draft) => draft.conversation === address)?.text ?? ""
     );
@@ -1108,7 +1115,7 @@ var Conversation = class {
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_E3B4JWXW.infoOf)(one),
+      file: (0, import_chunk_LGJ4LO25.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
@@ -1287,15 +1294,15 @@ var PRIVATE_GROUP = {
 function configuration(settings) {
   const fieldFor = (name) => `${name === "announcemembers" ? "x-" : ""}muc#roomconfig_${name}`;
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_E3B4JWXW.export_xml)(
+  return (0, import_chunk_LGJ4LO25.export_xml)(
     "query",
     { xmlns: import_chunk_RJOSATGT.MUC_OWNER },
-    (0, import_chunk_E3B4JWXW.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, (0, import_chunk_E3B4JWXW.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, (0, import_chunk_LGJ4LO25.export_xml)("remove")), group.address);
 async function resign(connection, group) {
-  const demotion = (0, import_chunk_E3B4JWXW.adminQuery)({ jid: connection.account, affiliation: "none" });
+  const demotion = (0, import_chunk_LGJ4LO25.adminQuery)({ jid: connection.account, affiliation: "none" });
   try {
     await unregister(connection, group).catch(
       (error) => error.code === "not-allowed" ? connection.request("set", demotion, group.address) : Promise.reject(error)
@@ -1324,18 +1331,18 @@ var GroupActions = class {
     this.#names = names;
     this.#markers = markers;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_E3B4JWXW.derive)(
+    this.invitations = (0, import_chunk_LGJ4LO25.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
     );
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_E3B4JWXW.normalise);
+    const invitees = members.map(import_chunk_LGJ4LO25.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
     if (!service) throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_E3B4JWXW.randomId)().slice(-12)}@${service}`);
+    const group = this.#groups.get(`${(0, import_chunk_LGJ4LO25.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1352,7 +1359,7 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_E3B4JWXW.describe)(connection, (0, import_chunk_E3B4JWXW.normalise)(address));
+    const info = await (0, import_chunk_LGJ4LO25.describe)(connection, (0, import_chunk_LGJ4LO25.normalise)(address));
     if (!info.features.includes(import_chunk_RJOSATGT.MUC)) throw (0, import_chunk_RJOSATGT.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
@@ -1366,14 +1373,14 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_E3B4JWXW.normalise)(address);
+    const to = (0, import_chunk_LGJ4LO25.normalise)(address);
     this.#markers.markInvitationRead(to);
     if (invitation) {
       connection.send(
-        (0, import_chunk_E3B4JWXW.export_xml)(
+        (0, import_chunk_LGJ4LO25.export_xml)(
           "message",
           { to },
-          (0, import_chunk_E3B4JWXW.export_xml)("x", { xmlns: import_chunk_RJOSATGT.MUC_USER }, (0, import_chunk_E3B4JWXW.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_LGJ4LO25.export_xml)("x", { xmlns: import_chunk_RJOSATGT.MUC_USER }, (0, import_chunk_LGJ4LO25.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
@@ -1381,12 +1388,13 @@ var GroupActions = class {
     if (!group || !to.includes("@")) return;
     if (group.isLocal) {
       const hasResigned = await resign(connection, group);
-      if (!hasResigned && group.membership === "occupant" && !group.bookmark)
+      const isMember = group.membership === "occupant" || group.membership === "invited";
+      if (!hasResigned && isMember && !group.bookmark)
         await this.#bookmark(connection, group, true);
     } else if (group.info?.features.includes(import_chunk_RJOSATGT.MUC)) {
       unregister(connection, group).catch(import_chunk_RJOSATGT.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_E3B4JWXW.export_xml)("unsubscribe", { xmlns: import_chunk_RJOSATGT.MUCSUB });
+    const unsubscribe = (0, import_chunk_LGJ4LO25.export_xml)("unsubscribe", { xmlns: import_chunk_RJOSATGT.MUCSUB });
     if (group.isSubscribed)
       await connection.request("set", unsubscribe, to).catch(import_chunk_RJOSATGT.ignoreRefusal);
     await this.#forget(connection, group);
@@ -1394,19 +1402,19 @@ var GroupActions = class {
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_E3B4JWXW.randomId)();
-    const invitation = (0, import_chunk_E3B4JWXW.export_xml)(
+    const id = (0, import_chunk_LGJ4LO25.randomId)();
+    const invitation = (0, import_chunk_LGJ4LO25.export_xml)(
       "x",
       { xmlns: import_chunk_RJOSATGT.MUC_USER },
-      (0, import_chunk_E3B4JWXW.export_xml)("invite", { to: (0, import_chunk_E3B4JWXW.normalise)(invitee) })
+      (0, import_chunk_LGJ4LO25.export_xml)("invite", { to: (0, import_chunk_LGJ4LO25.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_E3B4JWXW.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_LGJ4LO25.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
         refusal = (0, import_chunk_RJOSATGT.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_E3B4JWXW.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_LGJ4LO25.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1422,16 +1430,16 @@ var GroupActions = class {
     await this.#session.request(
       "set",
       configuration({ membersonly: isPublic ? "0" : "1" }),
-      (0, import_chunk_E3B4JWXW.normalise)(address)
+      (0, import_chunk_LGJ4LO25.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_E3B4JWXW.readMembers)(connection, group);
+    const members = await (0, import_chunk_LGJ4LO25.readMembers)(connection, group);
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_E3B4JWXW.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_LGJ4LO25.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1448,14 +1456,14 @@ var GroupActions = class {
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_E3B4JWXW.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_LGJ4LO25.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_E3B4JWXW.adminQuery)({
-        jid: (0, import_chunk_E3B4JWXW.normalise)(member),
+      (0, import_chunk_LGJ4LO25.adminQuery)({
+        jid: (0, import_chunk_LGJ4LO25.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1464,7 +1472,7 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_E3B4JWXW.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_LGJ4LO25.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
@@ -1472,10 +1480,10 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
-    const person = nick ? { nick } : { jid: (0, import_chunk_E3B4JWXW.normalise)(member.address ?? "") };
+    const person = nick ? { nick } : { jid: (0, import_chunk_LGJ4LO25.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_E3B4JWXW.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_LGJ4LO25.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
     group.noteMembers();
@@ -1485,7 +1493,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MUC_OWNER }, (0, import_chunk_E3B4JWXW.export_xml)("destroy")),
+      (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MUC_OWNER }, (0, import_chunk_LGJ4LO25.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1496,10 +1504,10 @@ var GroupActions = class {
    * @param {string} [reason]
    */
   moderate({ conversation, ids }, reason) {
-    const action = [(0, import_chunk_E3B4JWXW.export_xml)("retract", { xmlns: import_chunk_RJOSATGT.RETRACT }), reason && (0, import_chunk_E3B4JWXW.export_xml)("reason", {}, reason)];
+    const action = [(0, import_chunk_LGJ4LO25.export_xml)("retract", { xmlns: import_chunk_RJOSATGT.RETRACT }), reason && (0, import_chunk_LGJ4LO25.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_E3B4JWXW.export_xml)("moderate", { xmlns: import_chunk_RJOSATGT.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_LGJ4LO25.export_xml)("moderate", { xmlns: import_chunk_RJOSATGT.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1510,7 +1518,7 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_E3B4JWXW.normalise)(address));
+    const group = this.#groups.find((0, import_chunk_LGJ4LO25.normalise)(address));
     if (!group) throw (0, import_chunk_RJOSATGT.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
@@ -1523,27 +1531,29 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const bookmark = (0, import_chunk_E3B4JWXW.export_xml)(
+    const bookmark = (0, import_chunk_LGJ4LO25.export_xml)(
       "conference",
       { xmlns: import_chunk_RJOSATGT.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_E3B4JWXW.export_xml)("nick", {}, group.nickname),
-      secret && (0, import_chunk_E3B4JWXW.export_xml)("password", {}, secret),
+      group.nickname && (0, import_chunk_LGJ4LO25.export_xml)("nick", {}, group.nickname),
+      secret && (0, import_chunk_LGJ4LO25.export_xml)("password", {}, secret),
       group.bookmark?.getChild("extensions")
     );
-    await (0, import_chunk_E3B4JWXW.publishPrivate)(
+    await (0, import_chunk_LGJ4LO25.publishPrivate)(
       connection,
       import_chunk_RJOSATGT.BOOKMARKS,
-      (0, import_chunk_E3B4JWXW.export_xml)("item", { id: group.address }, bookmark)
+      (0, import_chunk_LGJ4LO25.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
 };
-function membershipOf({ bookmark, isSubscribed, listing, isAdded, isRemoved }) {
+function membershipOf(facts) {
+  const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
   if (isRemoved) return "removed";
-  if ((0, import_chunk_E3B4JWXW.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_LGJ4LO25.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (bookmark || listing === "left") return "left";
-  return listing === "member" || isAdded ? "occupant" : "none";
+  if (listing !== "member" && !isAdded) return "none";
+  return facts.isInviterTrusted || facts.hasWritten ? "occupant" : "invited";
 }
 var SELF_PING_MS = 6e4;
 var MEMBERS_BURST_MS = 1e3;
@@ -1593,7 +1603,7 @@ var Group = class {
     return Boolean(this.#facts.isSubscribed);
   }
   get isLocal() {
-    return (0, import_chunk_E3B4JWXW.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_LGJ4LO25.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
     return this.info?.features.includes(import_chunk_RJOSATGT.MAM) ?? true;
@@ -1611,6 +1621,10 @@ var Group = class {
   /** Whether the user's sessions should be in it. After a removal, each connection and each message tries again. */
   get wantsJoin() {
     return membershipOf({ ...this.#facts, isRemoved: false }) === "occupant";
+  }
+  /** Whether it depends on the inviter that the user's sessions join. */
+  get isUnanswered() {
+    return membershipOf({ ...this.#facts, isRemoved: false, isInviterTrusted: false }) === "invited";
   }
   /** Joins or leaves if the membership changes. @param {Facts} changes */
   learn(changes) {
@@ -1632,11 +1646,12 @@ var Group = class {
   noteMembers() {
     this.#reportMembers.schedule(MEMBERS_BURST_MS);
   }
-  /** For a session that the group does not know. */
+  /** For a session whose message the group has refused, because it does not know that session. */
   rejoin() {
     this.#forgetSession();
-    if (this.membership === "none" && this.isLocal && !this.isPublic)
-      this.learn({ listing: "member" });
+    const mayBeMember = this.membership === "none" && this.isLocal && !this.isPublic;
+    if (mayBeMember || this.membership === "invited")
+      this.learn({ listing: "member", hasWritten: true });
     this.update();
   }
   /** Resolves when the session can read and write, as far as the user takes part. @param {Connection} connection */
@@ -1652,7 +1667,7 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    this.info = await (0, import_chunk_E3B4JWXW.describe)(connection, this.address);
+    this.info = await (0, import_chunk_LGJ4LO25.describe)(connection, this.address);
     this.#groups.changed.emit(this.address);
   }
   /**
@@ -1675,28 +1690,28 @@ var Group = class {
    */
   async #join(connection, { nickname, password }) {
     const chosen = nickname || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_E3B4JWXW.userOf)(connection.account);
+    const user = (0, import_chunk_LGJ4LO25.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_E3B4JWXW.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_E3B4JWXW.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_LGJ4LO25.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_LGJ4LO25.export_xml)(
         "x",
         { xmlns: import_chunk_RJOSATGT.MUC },
         history,
-        secret && (0, import_chunk_E3B4JWXW.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_LGJ4LO25.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_E3B4JWXW.randomId)();
+      const id = (0, import_chunk_LGJ4LO25.randomId)();
       connection.send(
-        (0, import_chunk_E3B4JWXW.export_xml)(
+        (0, import_chunk_LGJ4LO25.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_E3B4JWXW.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
       const error = (0, import_chunk_RJOSATGT.errorOf)(answer.getChild("error"));
@@ -1712,12 +1727,12 @@ var Group = class {
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_E3B4JWXW.resourceOf)(from);
+    const nickname = (0, import_chunk_LGJ4LO25.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
     const { jid, affiliation, role } = presence.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_E3B4JWXW.bare)(jid);
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_LGJ4LO25.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
@@ -1740,21 +1755,21 @@ var Group = class {
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_E3B4JWXW.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_E3B4JWXW.ROOM };
+    const nickname = (0, import_chunk_LGJ4LO25.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_LGJ4LO25.ROOM };
     const isTrusted = isArchived || this.isSubscribed && this.isLocal;
     const stated = isTrusted ? stanza.getChildren("x", import_chunk_RJOSATGT.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_E3B4JWXW.bare)(stated));
+      this.#addresses.set(occupantId, (0, import_chunk_LGJ4LO25.bare)(stated));
     const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_RJOSATGT.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_E3B4JWXW.bare)(stated);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_LGJ4LO25.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_E3B4JWXW.OWN,
+        author: import_chunk_LGJ4LO25.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -1771,7 +1786,7 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_E3B4JWXW.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_LGJ4LO25.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
@@ -1785,7 +1800,7 @@ var Group = class {
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_E3B4JWXW.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_LGJ4LO25.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
@@ -1804,7 +1819,7 @@ var Group = class {
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_E3B4JWXW.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+      await connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), `${this.address}/${this.nickname}`).catch((error) => {
         (0, import_chunk_RJOSATGT.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
@@ -1817,15 +1832,17 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_E3B4JWXW.Signal();
+  changed = new import_chunk_LGJ4LO25.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_E3B4JWXW.Signal();
+  outdated = new import_chunk_LGJ4LO25.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_E3B4JWXW.Signal();
+  entered = new import_chunk_LGJ4LO25.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_E3B4JWXW.Signal();
+  cleared = new import_chunk_LGJ4LO25.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_E3B4JWXW.Signal();
+  membersChanged = new import_chunk_LGJ4LO25.Signal();
+  /** A known group to which an invitation has arrived. @type {Signal<Group>} */
+  invited = new import_chunk_LGJ4LO25.Signal();
   /** @type {Map<string, Group>} */
   #groups = /* @__PURE__ */ new Map();
   #session;
@@ -1843,7 +1860,7 @@ var Groups = class {
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_E3B4JWXW.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -1865,8 +1882,16 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_E3B4JWXW.bare)(address) && (0, import_chunk_E3B4JWXW.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_LGJ4LO25.bare)(address) && (0, import_chunk_LGJ4LO25.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
+  }
+  /** @param {import('../storage.js').Invitation} invitation */
+  addInvitation(invitation) {
+    return this.#session.storage.invitations.update(
+      (all) => [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
+        -INVITATIONS_MAX
+      )
+    );
   }
   /** @param {string} address */
   async removeInvitation(address) {
@@ -1894,8 +1919,8 @@ var Groups = class {
     const { cache, services } = this.#session;
     const service = services?.rooms;
     const [bookmarks, subscriptions] = await Promise.all([
-      (0, import_chunk_E3B4JWXW.itemsOf)(cache.get(connection, (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("items", { node: import_chunk_RJOSATGT.BOOKMARKS })))),
-      service ? cache.get(connection, (0, import_chunk_E3B4JWXW.export_xml)("subscriptions", { xmlns: import_chunk_RJOSATGT.MUCSUB }), service).catch(import_chunk_RJOSATGT.ignoreRefusal) : void 0
+      (0, import_chunk_LGJ4LO25.itemsOf)(cache.get(connection, (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node: import_chunk_RJOSATGT.BOOKMARKS })))),
+      service ? cache.get(connection, (0, import_chunk_LGJ4LO25.export_xml)("subscriptions", { xmlns: import_chunk_RJOSATGT.MUCSUB }), service).catch(import_chunk_RJOSATGT.ignoreRefusal) : void 0
     ]);
     const facts = /* @__PURE__ */ new Map();
     for (const item of bookmarks)
@@ -1928,7 +1953,7 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_E3B4JWXW.eventOf)(stanza, import_chunk_RJOSATGT.BOOKMARKS)?.getChildElements() ?? []) {
+    for (const change of (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.BOOKMARKS)?.getChildElements() ?? []) {
       this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_RJOSATGT.BOOKMARKS));
     }
   }
@@ -1937,7 +1962,7 @@ var Groups = class {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
     if (stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("item")) group.noteMembers();
-    const change = (0, import_chunk_E3B4JWXW.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const change = (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -1950,15 +1975,15 @@ var Groups = class {
     }
     const { connection } = this.#session;
     const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("status");
-    if ((isReconfigured || (0, import_chunk_E3B4JWXW.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_CONFIG)) && connection)
+    if ((isReconfigured || (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_CONFIG)) && connection)
       group.describe(connection).catch(import_chunk_RJOSATGT.logUnexpected);
   }
   /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known } of storage.invitations.get()) {
-      if (known !== void 0 || (0, import_chunk_E3B4JWXW.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_E3B4JWXW.describe)(connection, group).catch(import_chunk_RJOSATGT.ignoreRefusal) ?? {};
+      if (known !== void 0 || (0, import_chunk_LGJ4LO25.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_LGJ4LO25.describe)(connection, group).catch(import_chunk_RJOSATGT.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -1968,26 +1993,23 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_E3B4JWXW.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_LGJ4LO25.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
     const known = this.#groups.get(invitation.group);
     if (known?.isSubscribed || known?.bookmark && known.wantsJoin) return known.update();
     if (known?.bookmark) this.outdated.emit(known.address);
-    this.#session.storage.invitations.update(
-      (all) => [...all.filter(({ group }) => group !== invitation.group), invitation].slice(
-        -INVITATIONS_MAX
-      )
-    ).then(() => known?.update(), import_chunk_RJOSATGT.logUnexpected);
+    if (known) this.invited.emit(known);
+    this.addInvitation(invitation).then(() => known?.update(), import_chunk_RJOSATGT.logUnexpected);
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_E3B4JWXW.bare)(stanza.attrs.from ?? "");
+  const sender = (0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? "");
   const mediated = stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_E3B4JWXW.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_E3B4JWXW.bare)(invite.attrs.from);
+    const from = (0, import_chunk_LGJ4LO25.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_LGJ4LO25.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -1996,10 +2018,58 @@ function readInvitation(stanza) {
     };
   }
   const { jid, reason, password } = stanza.getChild("x", import_chunk_RJOSATGT.DIRECT_INVITATION)?.attrs ?? {};
-  return jid ? { group: (0, import_chunk_E3B4JWXW.bare)(jid).toLowerCase(), from: sender, reason, password } : void 0;
+  return jid ? { group: (0, import_chunk_LGJ4LO25.bare)(jid).toLowerCase(), from: sender, reason, password } : void 0;
+}
+var ARCHIVE_ROWS = 20;
+function followInviters({ session, groups, contacts }) {
+  const trustsAnybody = session.options.autoJoin === "anybody";
+  const inviters = /* @__PURE__ */ new Map();
+  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_LGJ4LO25.domainOf)(address));
+  function isTrusted(group, inviter) {
+    if (isBlocked(inviter)) return false;
+    return inviter === group.address || inviter === session.account || contacts.seesPresence(inviter);
+  }
+  async function findInviter(connection, group) {
+    const archived = await readArchivedInvitation(connection, group.address);
+    const stored = session.storage.invitations.get().find((one) => one.group === group.address);
+    const inviter = (archived ?? stored)?.from ?? group.address;
+    inviters.set(group, inviter);
+    group.learn({ isInviterTrusted: isTrusted(group, inviter) });
+    if (archived && !stored && group.membership === "invited" && !isBlocked(inviter))
+      await groups.addInvitation(archived);
+  }
+  const job = new import_chunk_RJOSATGT.Job(session, async (connection) => {
+    const unanswered = groups.all().filter((group) => group.isUnanswered);
+    if (trustsAnybody)
+      return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
+    for (const [group, inviter] of inviters)
+      group.learn({ isInviterTrusted: isTrusted(group, inviter) });
+    const unknown = unanswered.filter((group) => !inviters.has(group));
+    await Promise.all(unknown.map((group) => findInviter(connection, group)));
+  });
+  groups.invited.on((group) => inviters.delete(group));
+  for (const { on } of [session.online, groups.changed, contacts.renamed])
+    on(() => job.schedule());
+  for (const { subscribe } of [session.storage.invitations, contacts.blocked])
+    subscribe(() => job.schedule());
+}
+async function readArchivedInvitation(connection, group) {
+  const filter = (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: import_chunk_RJOSATGT.MAM, with: group });
+  const paging = (0, import_chunk_LGJ4LO25.export_xml)("set", { xmlns: import_chunk_RJOSATGT.RSM }, (0, import_chunk_LGJ4LO25.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_LGJ4LO25.export_xml)("before"));
+  const page = await collect(
+    connection,
+    "set",
+    connection.account,
+    (queryid) => (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MAM, queryid }, filter, paging)
+  ).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const invitations = page?.results.flatMap((result) => {
+    const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
+    return message?.attrs.from === group && readInvitation(message) || [];
+  });
+  return invitations?.at(-1);
 }
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_E3B4JWXW.Value {
+var Stored = class extends import_chunk_LGJ4LO25.Value {
   #store;
   #empty;
   #inTurn = (0, import_chunk_RJOSATGT.serial)();
@@ -2021,7 +2091,7 @@ var Stored = class extends import_chunk_E3B4JWXW.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(this.toStore(value));
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_E3B4JWXW.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_LGJ4LO25.utf8)(json);
       });
       this.set(value);
     });
@@ -2031,7 +2101,7 @@ var Stored = class extends import_chunk_E3B4JWXW.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_E3B4JWXW.utf8)(JSON.stringify(this.toStore(value)));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_LGJ4LO25.utf8)(JSON.stringify(this.toStore(value)));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** @param {T} value @returns {unknown} */
@@ -2044,7 +2114,7 @@ var Stored = class extends import_chunk_E3B4JWXW.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_E3B4JWXW.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_LGJ4LO25.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2138,8 +2208,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_E3B4JWXW.randomId)(),
-        tag: (0, import_chunk_E3B4JWXW.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_LGJ4LO25.randomId)(),
+        tag: (0, import_chunk_LGJ4LO25.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -2277,7 +2347,7 @@ async function compare(connection, known) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_E3B4JWXW.export_xml)("compare", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS, start }, sums)
+      (0, import_chunk_LGJ4LO25.export_xml)("compare", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS, start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -2303,11 +2373,11 @@ var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_E3B4JWXW.Signal();
+  changed = new import_chunk_LGJ4LO25.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_E3B4JWXW.Signal();
+  compared = new import_chunk_LGJ4LO25.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_E3B4JWXW.Signal();
+  settled = new import_chunk_LGJ4LO25.Signal();
   saved;
   #groups;
   #job;
@@ -2586,7 +2656,7 @@ function followChanges(parts) {
 function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
   if (record.kind !== "message" && record.kind !== "retraction" || record.isStep) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_E3B4JWXW.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_LGJ4LO25.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
@@ -2617,11 +2687,11 @@ function followMutes({ session, entries }) {
 }
 var RECENT_NAMES = 50;
 var List = class {
-  summaries = new import_chunk_E3B4JWXW.Value(
+  summaries = new import_chunk_LGJ4LO25.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_E3B4JWXW.Value(false);
+  isCurrent = new import_chunk_LGJ4LO25.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -2717,7 +2787,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_E3B4JWXW.isTrue)(deleted)) {
+    if ((0, import_chunk_LGJ4LO25.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -2746,7 +2816,7 @@ var List = class {
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
-      if ((0, import_chunk_E3B4JWXW.isEqual)(summary, this.#shown.get(address))) continue;
+      if ((0, import_chunk_LGJ4LO25.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
@@ -2785,7 +2855,7 @@ var List = class {
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
     for (const { author, isAutomatic } of arrived) {
-      if (author !== import_chunk_E3B4JWXW.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (author !== import_chunk_LGJ4LO25.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!isAutomatic) unread = 0;
     }
     const latest = this.#preview(arrived.at(-1) ?? entry?.latest);
@@ -2847,7 +2917,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_E3B4JWXW.Signal();
+  changed = new import_chunk_LGJ4LO25.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
@@ -2930,10 +3000,10 @@ var Unlisted = class {
 };
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_E3B4JWXW.Signal();
+  const announced = new import_chunk_LGJ4LO25.Signal();
   let originals = [];
   feed.arrived.on(({ record, stanza }) => {
-    if (record.kind !== "message" || record.author === import_chunk_E3B4JWXW.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_LGJ4LO25.OWN || record.isStep) return;
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
       originals = [...originals, record].slice(-ORIGINALS_MAX);
@@ -2946,7 +3016,7 @@ function announceMessages(feed) {
     );
     const before = fold(versions);
     const messages = fold([...versions, record]);
-    const changed = messages.find((message, position) => !(0, import_chunk_E3B4JWXW.isEqual)(message, before[position]));
+    const changed = messages.find((message, position) => !(0, import_chunk_LGJ4LO25.isEqual)(message, before[position]));
     if (changed) announced.emit(changed);
   });
   return announced.on;
@@ -2958,11 +3028,11 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_E3B4JWXW.Signal();
+  arrived = new import_chunk_LGJ4LO25.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_E3B4JWXW.Signal();
+  deleted = new import_chunk_LGJ4LO25.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_E3B4JWXW.Signal();
+  stepsEnded = new import_chunk_LGJ4LO25.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -2982,8 +3052,8 @@ var Feed = class {
     this.#session = session;
     this.#groups = groups;
     session.stanzas.on((outer) => {
-      const stanza = (0, import_chunk_E3B4JWXW.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_E3B4JWXW.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_LGJ4LO25.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_LGJ4LO25.readRecord)(stanza, groups);
       if (!stanza || !record) return;
       if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_RJOSATGT.HINTS))
         record.isStep = true;
@@ -3026,7 +3096,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_E3B4JWXW.domainOf)(address) !== (0, import_chunk_E3B4JWXW.domainOf)(this.#session.account);
+    return (0, import_chunk_LGJ4LO25.domainOf)(address) !== (0, import_chunk_LGJ4LO25.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -3094,12 +3164,12 @@ function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_E3B4JWXW.export_xml)("message", { to, type, id: (0, import_chunk_E3B4JWXW.randomId)() }, marker, (0, import_chunk_E3B4JWXW.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_LGJ4LO25.export_xml)("message", { to, type, id: (0, import_chunk_LGJ4LO25.randomId)() }, marker, (0, import_chunk_LGJ4LO25.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_E3B4JWXW.Signal();
+  moved = new import_chunk_LGJ4LO25.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_E3B4JWXW.Signal();
+  marked = new import_chunk_LGJ4LO25.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -3125,19 +3195,19 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_E3B4JWXW.eventOf)(stanza, import_chunk_RJOSATGT.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_E3B4JWXW.OWN && record.kind === "read")
+      if (record.author === import_chunk_LGJ4LO25.OWN && record.kind === "read")
         this.#move(conversation, record.target);
       const isReadable2 = record.kind === "message" && record.content.unsupported !== "encrypted";
       const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_RJOSATGT.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_E3B4JWXW.OWN && contacts.seesPresence(conversation)) {
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_LGJ4LO25.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_E3B4JWXW.export_xml)("received", { xmlns: import_chunk_RJOSATGT.RECEIPTS, id: ids.id })
+            (0, import_chunk_LGJ4LO25.export_xml)("received", { xmlns: import_chunk_RJOSATGT.RECEIPTS, id: ids.id })
           )
         );
       }
@@ -3163,7 +3233,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_E3B4JWXW.readPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, address);
+    const item = await (0, import_chunk_LGJ4LO25.readPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /** @param {readonly Message[]} messages The last one from somebody else, if that is known, and the user's own after it. */
@@ -3254,20 +3324,20 @@ var Markers = class {
       return;
     if (!stanza || isRead) return;
     if (group && id && await this.#isSmall(connection, group).catch(import_chunk_RJOSATGT.ignoreRefusal)) {
-      const marker = (0, import_chunk_E3B4JWXW.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id: announcement ?? stanza });
+      const marker = (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id: announcement ?? stanza });
       connection.send(markerMessage(conversation, marker, "groupchat"));
     }
-    const position = (0, import_chunk_E3B4JWXW.export_xml)("stanza-id", {
+    const position = (0, import_chunk_LGJ4LO25.export_xml)("stanza-id", {
       xmlns: import_chunk_RJOSATGT.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_E3B4JWXW.export_xml)(
+    const item = (0, import_chunk_LGJ4LO25.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_E3B4JWXW.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.DISPLAYED }, position)
+      (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.DISPLAYED }, position)
     );
-    await (0, import_chunk_E3B4JWXW.publishPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, item).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    await (0, import_chunk_LGJ4LO25.publishPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, item).catch(import_chunk_RJOSATGT.ignoreRefusal);
   }
   /**
    * Each reader's marker goes to all members and into the archive, so only a small private group gets them.
@@ -3280,7 +3350,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known = this.#sizes.get(group.address);
     if (known && performance.now() - known.time < SIZE_CACHE_MS) return known.isSmall;
-    const members = (0, import_chunk_E3B4JWXW.readMembers)(connection, group);
+    const members = (0, import_chunk_LGJ4LO25.readMembers)(connection, group);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -3304,7 +3374,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_E3B4JWXW.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -3350,12 +3420,14 @@ function isOnlyQuoted(record, words) {
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_E3B4JWXW.checkPlatform)(options.WebSocket);
+  (0, import_chunk_LGJ4LO25.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
     throw (0, import_chunk_RJOSATGT.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_E3B4JWXW.bare)((0, import_chunk_E3B4JWXW.normalise)(options.address));
+  const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(options.address));
   if (!address.includes("@")) throw (0, import_chunk_RJOSATGT.invalid)("The address must have the form user@domain.");
+  if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
+    throw (0, import_chunk_RJOSATGT.invalid)('autoJoin must be "contacts" or "anybody".');
   return { ...options, address };
 }
 var HEADERS = ["authorization", "cookie", "expires"];
@@ -3394,7 +3466,7 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
   const body = encrypted?.body ?? plain;
   const size = sizeOf(body);
   const type = !encrypted && entry.file?.type || "application/octet-stream";
-  const request = (0, import_chunk_E3B4JWXW.export_xml)("request", {
+  const request = (0, import_chunk_LGJ4LO25.export_xml)("request", {
     xmlns: import_chunk_RJOSATGT.UPLOAD,
     filename: (encrypted ?? entry.file)?.name,
     size,
@@ -3446,18 +3518,18 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
 }
 async function deleteFiles({ services }, connection, urls) {
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_E3B4JWXW.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("delete", { xmlns: import_chunk_RJOSATGT.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_RJOSATGT.logUnexpected);
+    const url = (0, import_chunk_LGJ4LO25.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("delete", { xmlns: import_chunk_RJOSATGT.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_RJOSATGT.logUnexpected);
   }
 }
 async function copyOf(session, connection, { uri = "" }) {
-  const file = await download(session, connection, (0, import_chunk_E3B4JWXW.webUrlOf)(uri));
-  return file && (0, import_chunk_E3B4JWXW.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
+  const file = await download(session, connection, (0, import_chunk_LGJ4LO25.webUrlOf)(uri));
+  return file && (0, import_chunk_LGJ4LO25.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
 async function download({ options, services, account }, connection, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  if (!host || ![(0, import_chunk_E3B4JWXW.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host))
+  if (!host || ![(0, import_chunk_LGJ4LO25.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host))
     return void 0;
   const controller = new AbortController();
   const abort = () => controller.abort();
@@ -3642,7 +3714,7 @@ var Sender = class {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_E3B4JWXW.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_LGJ4LO25.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -3693,7 +3765,7 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_E3B4JWXW.export_xml)("resend", {
+    const resend = (0, import_chunk_LGJ4LO25.export_xml)("resend", {
       xmlns: import_chunk_RJOSATGT.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
@@ -3718,7 +3790,7 @@ var Sender = class {
           seen.refusal = (0, import_chunk_RJOSATGT.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_E3B4JWXW.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_LGJ4LO25.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -3771,7 +3843,7 @@ var Sender = class {
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_E3B4JWXW.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_LGJ4LO25.OWN) && (record.ids.origin ?? record.ids.id) === id;
   const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_RJOSATGT.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
@@ -3795,7 +3867,7 @@ function nextMessage(entries) {
   return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id)) ? void 0 : next;
 }
 var nextUpload = (entries) => entries.find(uploadsAside);
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_E3B4JWXW.OWN, ids: { origin: id }, time });
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_LGJ4LO25.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -3813,7 +3885,7 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_E3B4JWXW.Signal();
+  changed = new import_chunk_LGJ4LO25.Signal();
   /** The progress of uploads, by entry. @type {Map<string, number>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
@@ -3855,7 +3927,7 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_E3B4JWXW.randomId)(),
+        id: (0, import_chunk_LGJ4LO25.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
       if (entry.reply?.isEncrypted && !isEncrypted2)
@@ -3981,17 +4053,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_E3B4JWXW.isWebUrl)(url);
-    const payload = (0, import_chunk_E3B4JWXW.readPayload)(
-      (0, import_chunk_E3B4JWXW.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_LGJ4LO25.isWebUrl)(url);
+    const payload = (0, import_chunk_LGJ4LO25.readPayload)(
+      (0, import_chunk_LGJ4LO25.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
       const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
-      payload.content.file = { ...(0, import_chunk_E3B4JWXW.infoOf)(payload.content.file ?? file), ...location };
+      payload.content.file = { ...(0, import_chunk_LGJ4LO25.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_E3B4JWXW.OWN,
+      author: import_chunk_LGJ4LO25.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -4037,7 +4109,7 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known = [names.of(address), name, nickname];
-      const searched = [...known, (0, import_chunk_E3B4JWXW.userOf)(address)].join(" ").toLowerCase();
+      const searched = [...known, (0, import_chunk_LGJ4LO25.userOf)(address)].join(" ").toLowerCase();
       const isPerson = address.includes("@") && address !== session.account;
       if (isPerson && words.every((word) => searched.includes(word))) {
         found.set(address, found.get(address) ?? known.find(Boolean));
@@ -4050,17 +4122,17 @@ var Finder = class {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
       await group.ready(connection).catch(import_chunk_RJOSATGT.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_E3B4JWXW.readMembers)(connection, group) : [];
+      return group.info && !group.isPublic ? (0, import_chunk_LGJ4LO25.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_E3B4JWXW.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_E3B4JWXW.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_LGJ4LO25.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_LGJ4LO25.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.SEARCH }, field), host).catch(import_chunk_RJOSATGT.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.SEARCH }, field), host).catch(import_chunk_RJOSATGT.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -4074,23 +4146,23 @@ async function searchHost(connection, words) {
 var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 async function mayInvite(session) {
-  const query = (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.DISCO_ITEMS, node: import_chunk_RJOSATGT.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_E3B4JWXW.domainOf)(session.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const query = (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.DISCO_ITEMS, node: import_chunk_RJOSATGT.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_LGJ4LO25.domainOf)(session.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 async function invitationLink(session, room) {
-  const host = (0, import_chunk_E3B4JWXW.domainOf)(session.account);
+  const host = (0, import_chunk_LGJ4LO25.domainOf)(session.account);
   const command = { xmlns: import_chunk_RJOSATGT.COMMANDS, node: room ? INVITE_TO_ROOM : INVITE, action: "execute" };
-  let result = await session.request("set", (0, import_chunk_E3B4JWXW.export_xml)("command", { ...command }), host);
+  let result = await session.request("set", (0, import_chunk_LGJ4LO25.export_xml)("command", { ...command }), host);
   if (room) {
-    const answer = (0, import_chunk_E3B4JWXW.export_xml)(
+    const answer = (0, import_chunk_LGJ4LO25.export_xml)(
       "command",
       { ...command, sessionid: result?.attrs.sessionid },
-      (0, import_chunk_E3B4JWXW.form)({ room })
+      (0, import_chunk_LGJ4LO25.form)({ room })
     );
     result = await session.request("set", answer, host);
   }
-  const link = (0, import_chunk_E3B4JWXW.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_LGJ4LO25.fieldOf)(result, "landing-url");
   if (!link)
     throw new import_chunk_RJOSATGT.ChatError(
       "not-allowed",
@@ -4106,23 +4178,23 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_E3B4JWXW.export_xml)(action, { xmlns: import_chunk_RJOSATGT.BLOCKING }, (0, import_chunk_E3B4JWXW.export_xml)("item", { jid: (0, import_chunk_E3B4JWXW.normalise)(address) }, report))
+      (0, import_chunk_LGJ4LO25.export_xml)(action, { xmlns: import_chunk_RJOSATGT.BLOCKING }, (0, import_chunk_LGJ4LO25.export_xml)("item", { jid: (0, import_chunk_LGJ4LO25.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_E3B4JWXW.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_E3B4JWXW.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_LGJ4LO25.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_LGJ4LO25.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_E3B4JWXW.export_xml)("stanza-id", { xmlns: import_chunk_RJOSATGT.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_LGJ4LO25.export_xml)("stanza-id", { xmlns: import_chunk_RJOSATGT.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_E3B4JWXW.export_xml)("decrypted", { xmlns: import_chunk_RJOSATGT.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_E3B4JWXW.export_xml)(
+      const decrypted = body && (0, import_chunk_LGJ4LO25.export_xml)("decrypted", { xmlns: import_chunk_RJOSATGT.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_LGJ4LO25.export_xml)(
         "report",
         { xmlns: import_chunk_RJOSATGT.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
@@ -4142,23 +4214,23 @@ function peopleActions(parts) {
       );
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_E3B4JWXW.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_LGJ4LO25.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
       session.sendPresence();
     },
     mayInvite: () => mayInvite(session),
-    invitationLink: async ({ group } = {}) => invitationLink(session, group && (0, import_chunk_E3B4JWXW.normalise)(group))
+    invitationLink: async ({ group } = {}) => invitationLink(session, group && (0, import_chunk_LGJ4LO25.normalise)(group))
   };
 }
 async function add({ session, contacts }, jid, name) {
   const connection = await session.connected();
   const known = contacts.items.get(jid);
-  const item = (0, import_chunk_E3B4JWXW.export_xml)("item", { jid, name: name ?? known?.attrs.name }, known?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, item));
+  const item = (0, import_chunk_LGJ4LO25.export_xml)("item", { jid, name: name ?? known?.attrs.name }, known?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, item));
   for (const type of ["subscribed", "subscribe"])
-    connection.send((0, import_chunk_E3B4JWXW.export_xml)("presence", { to: jid, type }));
+    connection.send((0, import_chunk_LGJ4LO25.export_xml)("presence", { to: jid, type }));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -4166,10 +4238,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, (0, import_chunk_E3B4JWXW.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, (0, import_chunk_LGJ4LO25.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_E3B4JWXW.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_LGJ4LO25.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -4179,20 +4251,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_E3B4JWXW.Value(
+  list = new import_chunk_LGJ4LO25.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_E3B4JWXW.Value(
+  requests = new import_chunk_LGJ4LO25.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_E3B4JWXW.Value(
+  blocked = new import_chunk_LGJ4LO25.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_E3B4JWXW.Signal();
+  renamed = new import_chunk_LGJ4LO25.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -4202,7 +4274,7 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }), (0, import_chunk_E3B4JWXW.export_xml)("blocklist", { xmlns: import_chunk_RJOSATGT.BLOCKING })].map(
+        [(0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }), (0, import_chunk_LGJ4LO25.export_xml)("blocklist", { xmlns: import_chunk_RJOSATGT.BLOCKING })].map(
           (query) => session.cache.get(connection, query).catch(import_chunk_RJOSATGT.ignoreRefusal)
         )
       );
@@ -4256,7 +4328,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_E3B4JWXW.bare)(from);
+    const address = (0, import_chunk_LGJ4LO25.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -4278,7 +4350,7 @@ var Contacts = class {
       const presence = PRESENCES.find((one) => devices.includes(one)) ?? "offline";
       return { address, name: attrs.name, presence, isPending: attrs.ask === "subscribe" };
     });
-    this.list.set((0, import_chunk_E3B4JWXW.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_LGJ4LO25.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
@@ -4286,7 +4358,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_E3B4JWXW.Signal();
+  changed = new import_chunk_LGJ4LO25.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -4301,7 +4373,7 @@ var Profiles = class {
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_E3B4JWXW.bare)(from);
+    const address = (0, import_chunk_LGJ4LO25.bare)(from);
     const fromGroup = stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
@@ -4325,9 +4397,9 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_E3B4JWXW.domainOf)(address) === this.#session.services?.rooms) return void 0;
-    const items = await (0, import_chunk_E3B4JWXW.itemsOf)(
-      this.#session.request("get", (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("items", { node: import_chunk_RJOSATGT.NICKNAME })), address)
+    if ((0, import_chunk_LGJ4LO25.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    const items = await (0, import_chunk_LGJ4LO25.itemsOf)(
+      this.#session.request("get", (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node: import_chunk_RJOSATGT.NICKNAME })), address)
     );
     return items.at(-1)?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
   }
@@ -4337,17 +4409,17 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const changed = name === void 0 ? [] : [(0, import_chunk_E3B4JWXW.export_xml)("FN", {}, name)];
+    const changed = name === void 0 ? [] : [(0, import_chunk_LGJ4LO25.export_xml)("FN", {}, name)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
         throw (0, import_chunk_RJOSATGT.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
-      const data = btoa((0, import_chunk_E3B4JWXW.binary)(new Uint8Array(await picture.arrayBuffer())));
-      changed.push((0, import_chunk_E3B4JWXW.export_xml)("PHOTO", {}, (0, import_chunk_E3B4JWXW.export_xml)("TYPE", {}, picture.type), (0, import_chunk_E3B4JWXW.export_xml)("BINVAL", {}, data)));
+      const data = btoa((0, import_chunk_LGJ4LO25.binary)(new Uint8Array(await picture.arrayBuffer())));
+      changed.push((0, import_chunk_LGJ4LO25.export_xml)("PHOTO", {}, (0, import_chunk_LGJ4LO25.export_xml)("TYPE", {}, picture.type), (0, import_chunk_LGJ4LO25.export_xml)("BINVAL", {}, data)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_E3B4JWXW.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }, kept, changed),
+      (0, import_chunk_LGJ4LO25.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -4355,14 +4427,14 @@ var Profiles = class {
   /** @param {string} address */
   async #card(address) {
     const connection = await this.#session.connected();
-    return connection.request("get", (0, import_chunk_E3B4JWXW.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }), address).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    return connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }), address).catch(import_chunk_RJOSATGT.ignoreRefusal);
   }
 };
 function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_E3B4JWXW.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_LGJ4LO25.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -4399,20 +4471,20 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_E3B4JWXW.bare)(address) || this.#contacts.items.get(address)?.attrs.name)
+    if (!address || address !== (0, import_chunk_LGJ4LO25.bare)(address) || this.#contacts.items.get(address)?.attrs.name)
       return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** @param {string[]} addresses */
   async #request(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_E3B4JWXW.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_E3B4JWXW.export_xml)("names", { xmlns: import_chunk_RJOSATGT.EIDER_NAMES }, items)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_LGJ4LO25.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("names", { xmlns: import_chunk_RJOSATGT.EIDER_NAMES }, items)).catch(import_chunk_RJOSATGT.ignoreRefusal);
     const names = new Map(
       result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs.name])
     );
     for (const address of addresses) {
-      const asksRemote = this.#contacts.has(address) && (0, import_chunk_E3B4JWXW.domainOf)(address) !== (0, import_chunk_E3B4JWXW.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && (0, import_chunk_LGJ4LO25.domainOf)(address) !== (0, import_chunk_LGJ4LO25.domainOf)(this.#session.account);
       const known = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, { name: names.get(address) ?? known, time: Date.now() });
       if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(import_chunk_RJOSATGT.logUnexpected);
@@ -4436,12 +4508,12 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
-  async publish(node, payload, { id = (0, import_chunk_E3B4JWXW.randomId)(), service } = {}) {
-    const request = (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("publish", { node }, (0, import_chunk_E3B4JWXW.export_xml)("item", { id }, (0, import_chunk_E3B4JWXW.fromPlain)(payload))));
+  async publish(node, payload, { id = (0, import_chunk_LGJ4LO25.randomId)(), service } = {}) {
+    const request = (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("publish", { node }, (0, import_chunk_LGJ4LO25.export_xml)("item", { id }, (0, import_chunk_LGJ4LO25.fromPlain)(payload))));
     const to = await this.#service(service);
     await this.#session.request("set", request, to).catch(async (error) => {
       if (error.code !== "item-not-found") throw error;
-      await this.#session.request("set", (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("create", { node })), to);
+      await this.#session.request("set", (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("create", { node })), to);
       await this.#session.request("set", request, to);
     });
     return id;
@@ -4451,7 +4523,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_E3B4JWXW.Value(
+    const items = new import_chunk_LGJ4LO25.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -4460,13 +4532,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -4484,7 +4556,7 @@ var Pubsub = class {
         const event = stanza.getChild("event", import_chunk_RJOSATGT.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_E3B4JWXW.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_LGJ4LO25.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -4493,8 +4565,8 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_E3B4JWXW.pubsub)(
-        (0, import_chunk_E3B4JWXW.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_LGJ4LO25.pubsub)(
+        (0, import_chunk_LGJ4LO25.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
       await session.connection?.request("set", request, to).catch(import_chunk_RJOSATGT.logUnexpected);
     };
@@ -4507,7 +4579,7 @@ var Pubsub = class {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
     if (!service) throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_E3B4JWXW.normalise)(service);
+    return (0, import_chunk_LGJ4LO25.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -4515,7 +4587,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_E3B4JWXW.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_LGJ4LO25.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 function fieldsOf(target) {
   if (!("service" in target)) {
@@ -4538,24 +4610,24 @@ function fieldsOf(target) {
 }
 function pushActions(session) {
   let enabled;
-  const service = { xmlns: import_chunk_RJOSATGT.PUSH, jid: (0, import_chunk_E3B4JWXW.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_RJOSATGT.PUSH, jid: (0, import_chunk_LGJ4LO25.domainOf)(session.account) };
   async function register2(fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_E3B4JWXW.export_xml)("enable", attrs, (0, import_chunk_E3B4JWXW.form)(fields)) : (0, import_chunk_E3B4JWXW.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_LGJ4LO25.export_xml)("enable", attrs, (0, import_chunk_LGJ4LO25.form)(fields)) : (0, import_chunk_LGJ4LO25.export_xml)("disable", attrs)
     );
     enabled = fields;
   }
   const renewal = new import_chunk_RJOSATGT.Job(session, async () => enabled && register2(enabled));
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_E3B4JWXW.export_xml)("vapid", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("vapid", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })))?.text() ?? "",
     enable: async (target) => register2(fieldsOf(target)),
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_E3B4JWXW.export_xml)("disable", { ...service, node })) : register2(void 0));
+      await (node ? session.request("set", (0, import_chunk_LGJ4LO25.export_xml)("disable", { ...service, node })) : register2(void 0));
     }
   };
 }
@@ -4573,8 +4645,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_E3B4JWXW.export_xml)("time", { xmlns: import_chunk_RJOSATGT.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_E3B4JWXW.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const request = (0, import_chunk_LGJ4LO25.export_xml)("time", { xmlns: import_chunk_RJOSATGT.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_LGJ4LO25.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -4609,9 +4681,9 @@ var SLOWEST_BYTES_PER_MS = 4;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_E3B4JWXW.Signal();
+  received = new import_chunk_LGJ4LO25.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_E3B4JWXW.Signal();
+  ended = new import_chunk_LGJ4LO25.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -4633,7 +4705,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_E3B4JWXW.export_xml)("open", { xmlns: import_chunk_RJOSATGT.FRAMING, to: (0, import_chunk_E3B4JWXW.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_LGJ4LO25.export_xml)("open", { xmlns: import_chunk_RJOSATGT.FRAMING, to: (0, import_chunk_LGJ4LO25.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -4642,8 +4714,8 @@ var Connection = class {
   send(element) {
     if (this.error) return;
     element.attrs.xmlns ??= import_chunk_RJOSATGT.CLIENT;
-    const text = (0, import_chunk_E3B4JWXW.serialise)(element);
-    const bytes = (0, import_chunk_E3B4JWXW.utf8)(text).length;
+    const text = (0, import_chunk_LGJ4LO25.serialise)(element);
+    const bytes = (0, import_chunk_LGJ4LO25.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
       throw new import_chunk_RJOSATGT.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     this.#socket.send(text);
@@ -4659,7 +4731,7 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_E3B4JWXW.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
+    this.send((0, import_chunk_LGJ4LO25.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
@@ -4675,7 +4747,7 @@ var Connection = class {
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_E3B4JWXW.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
+    this.send((0, import_chunk_LGJ4LO25.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
     await this.next((element) => element.is("a", import_chunk_RJOSATGT.SM) && Number(element.attrs.h) >= sent);
   }
   /**
@@ -4685,8 +4757,8 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_E3B4JWXW.randomId)()) {
-    this.send((0, import_chunk_E3B4JWXW.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_LGJ4LO25.randomId)()) {
+    this.send((0, import_chunk_LGJ4LO25.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
@@ -4731,7 +4803,7 @@ var Connection = class {
   async close() {
     if (this.fullAddress) {
       this.#acknowledge();
-      this.send((0, import_chunk_E3B4JWXW.export_xml)("close", { xmlns: import_chunk_RJOSATGT.FRAMING }));
+      this.send((0, import_chunk_LGJ4LO25.export_xml)("close", { xmlns: import_chunk_RJOSATGT.FRAMING }));
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
     }
@@ -4761,7 +4833,7 @@ var Connection = class {
     this.received.emit(element);
   }
   #acknowledge() {
-    this.send((0, import_chunk_E3B4JWXW.export_xml)("a", { xmlns: import_chunk_RJOSATGT.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_LGJ4LO25.export_xml)("a", { xmlns: import_chunk_RJOSATGT.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -4778,9 +4850,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_E3B4JWXW.parse)(plain) ?? (0, import_chunk_E3B4JWXW.export_xml)("message");
+    return (0, import_chunk_LGJ4LO25.parse)(plain) ?? (0, import_chunk_LGJ4LO25.export_xml)("message");
   } catch {
-    return (0, import_chunk_E3B4JWXW.export_xml)("message");
+    return (0, import_chunk_LGJ4LO25.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -4817,8 +4889,8 @@ var Login = class {
         "The server does not offer SASL2. Turn on login.sasl2."
       );
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
-    const enable = [import_chunk_RJOSATGT.CARBONS, import_chunk_RJOSATGT.SM].map((xmlns) => (0, import_chunk_E3B4JWXW.export_xml)("enable", { xmlns }));
-    const bind = (0, import_chunk_E3B4JWXW.export_xml)("bind", { xmlns: import_chunk_RJOSATGT.BIND }, (0, import_chunk_E3B4JWXW.export_xml)("tag", {}, tag), enable);
+    const enable = [import_chunk_RJOSATGT.CARBONS, import_chunk_RJOSATGT.SM].map((xmlns) => (0, import_chunk_LGJ4LO25.export_xml)("enable", { xmlns }));
+    const bind = (0, import_chunk_LGJ4LO25.export_xml)("bind", { xmlns: import_chunk_RJOSATGT.BIND }, (0, import_chunk_LGJ4LO25.export_xml)("tag", {}, tag), enable);
     const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_RJOSATGT.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
@@ -4857,9 +4929,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens[0];
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_E3B4JWXW.binary)((0, import_chunk_E3B4JWXW.hmac)(import_chunk_E3B4JWXW.sha256, (0, import_chunk_E3B4JWXW.utf8)(token), (0, import_chunk_E3B4JWXW.utf8)(side)));
-      const response = `${(0, import_chunk_E3B4JWXW.binary)((0, import_chunk_E3B4JWXW.utf8)((0, import_chunk_E3B4JWXW.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_E3B4JWXW.export_xml)("fast", { xmlns: import_chunk_RJOSATGT.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.hmac)(import_chunk_LGJ4LO25.sha256, (0, import_chunk_LGJ4LO25.utf8)(token), (0, import_chunk_LGJ4LO25.utf8)(side)));
+      const response = `${(0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.utf8)((0, import_chunk_LGJ4LO25.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_LGJ4LO25.export_xml)("fast", { xmlns: import_chunk_RJOSATGT.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -4884,9 +4956,9 @@ var Login = class {
     if (source === void 0)
       throw new import_chunk_RJOSATGT.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_E3B4JWXW.binary)((0, import_chunk_E3B4JWXW.utf8)(`\0${(0, import_chunk_E3B4JWXW.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.utf8)(`\0${(0, import_chunk_LGJ4LO25.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_E3B4JWXW.export_xml)("request-token", { xmlns: import_chunk_RJOSATGT.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_LGJ4LO25.export_xml)("request-token", { xmlns: import_chunk_RJOSATGT.FAST, mechanism: TOKEN_MECHANISM });
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
       bind,
@@ -4911,15 +4983,15 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_E3B4JWXW.export_xml)(
+    const agent = (0, import_chunk_LGJ4LO25.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_E3B4JWXW.export_xml)("software", {}, software),
-      (0, import_chunk_E3B4JWXW.export_xml)("device", {}, name)
+      (0, import_chunk_LGJ4LO25.export_xml)("software", {}, software),
+      (0, import_chunk_LGJ4LO25.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_E3B4JWXW.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_LGJ4LO25.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_E3B4JWXW.export_xml)("authenticate", { xmlns: import_chunk_RJOSATGT.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_LGJ4LO25.export_xml)("authenticate", { xmlns: import_chunk_RJOSATGT.SASL, mechanism }, initial, agent, requests)
     );
     return connection.next((element) => element.getNS() === import_chunk_RJOSATGT.SASL);
   }
@@ -4944,7 +5016,7 @@ function memoryStore() {
 var CONNECTION_WAIT_MS = 15e3;
 var STABLE_MS = 5e3;
 var Session = class {
-  status = new import_chunk_E3B4JWXW.Value(
+  status = new import_chunk_LGJ4LO25.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -4958,9 +5030,9 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_E3B4JWXW.Signal();
+  online = new import_chunk_LGJ4LO25.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_E3B4JWXW.Signal();
+  stanzas = new import_chunk_LGJ4LO25.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -5024,11 +5096,11 @@ var Session = class {
   }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_E3B4JWXW.export_xml)(
+      (0, import_chunk_LGJ4LO25.export_xml)(
         "presence",
         {},
-        (0, import_chunk_E3B4JWXW.capabilities)(this.cipher?.features),
-        this.show && (0, import_chunk_E3B4JWXW.export_xml)("show", {}, this.show)
+        (0, import_chunk_LGJ4LO25.capabilities)(this.cipher?.features),
+        this.show && (0, import_chunk_LGJ4LO25.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -5106,7 +5178,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_E3B4JWXW.findServices)(connection);
+    const services = await (0, import_chunk_LGJ4LO25.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -5118,7 +5190,7 @@ var Session = class {
     const held = [];
     connection.received.on((element) => {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
-      if (isRequest) connection.send((0, import_chunk_E3B4JWXW.answerTo)(element, this.account, this.cipher?.features));
+      if (isRequest) connection.send((0, import_chunk_LGJ4LO25.answerTo)(element, this.account, this.cipher?.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -5129,15 +5201,15 @@ var Session = class {
       const discovery = this.#discover(connection);
       if (this.services) discovery.catch(import_chunk_RJOSATGT.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_E3B4JWXW.export_xml)(
+      const ownCarbons = (0, import_chunk_LGJ4LO25.export_xml)(
         "enable",
         { xmlns: import_chunk_RJOSATGT.CARBONS },
-        (0, import_chunk_E3B4JWXW.export_xml)("own", { xmlns: import_chunk_RJOSATGT.EIDER_CARBONS })
+        (0, import_chunk_LGJ4LO25.export_xml)("own", { xmlns: import_chunk_RJOSATGT.EIDER_CARBONS })
       );
       const preparations = [
         connection.request("set", ownCarbons).catch(import_chunk_RJOSATGT.ignoreRefusal),
-        connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("skip-replay", { xmlns: import_chunk_RJOSATGT.EIDER_MUCSUB })).catch(import_chunk_RJOSATGT.ignoreRefusal),
-        connection.request("set", (0, import_chunk_E3B4JWXW.export_xml)("skip-fetch", { xmlns: import_chunk_RJOSATGT.EIDER_OFFLINE })).catch(import_chunk_RJOSATGT.ignoreRefusal),
+        connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("skip-replay", { xmlns: import_chunk_RJOSATGT.EIDER_MUCSUB })).catch(import_chunk_RJOSATGT.ignoreRefusal),
+        connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("skip-fetch", { xmlns: import_chunk_RJOSATGT.EIDER_OFFLINE })).catch(import_chunk_RJOSATGT.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -5164,6 +5236,7 @@ function createChat(options) {
     profiles,
     entries: new Entries({ session, groups })
   };
+  followInviters(base);
   const markers = new Markers(base);
   const unlisted = new Unlisted({ ...base, markers });
   const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
@@ -5189,11 +5262,11 @@ function createChat(options) {
     status: session.status,
     conversations: summaries,
     isListCurrent: isCurrent,
-    unread: (0, import_chunk_E3B4JWXW.derive)(
+    unread: (0, import_chunk_LGJ4LO25.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
-    unsent: (0, import_chunk_E3B4JWXW.derive)(
+    unsent: (0, import_chunk_LGJ4LO25.derive)(
       parts.outbox.entries,
       (entries) => entries.map(({ to, failure }) => ({
         conversation: to,
@@ -5204,7 +5277,7 @@ function createChat(options) {
       }))
     ),
     conversation(given) {
-      const address = (0, import_chunk_E3B4JWXW.normalise)(given);
+      const address = (0, import_chunk_LGJ4LO25.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, address);
       conversations.set(address, conversation);
       return conversation;
@@ -5213,18 +5286,18 @@ function createChat(options) {
     onRetraction: (listener) => feed.arrived.on(
       ({ record }) => record.kind === "retraction" && listener(record.conversation)
     ),
-    search: async (words, { conversation } = {}) => search(parts, words, conversation && (0, import_chunk_E3B4JWXW.normalise)(conversation)),
+    search: async (words, { conversation } = {}) => search(parts, words, conversation && (0, import_chunk_LGJ4LO25.normalise)(conversation)),
     maxFileBytes: () => (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
     people: peopleActions(parts),
     groups: new GroupActions(parts),
     push,
     pubsub: new Pubsub(session),
     async ping() {
-      await session.request("get", (0, import_chunk_E3B4JWXW.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }));
+      await session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_E3B4JWXW.fromPlain)(payload), to && (0, import_chunk_E3B4JWXW.normalise)(to));
-      return result && (0, import_chunk_E3B4JWXW.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_LGJ4LO25.fromPlain)(payload), to && (0, import_chunk_LGJ4LO25.normalise)(to));
+      return result && (0, import_chunk_LGJ4LO25.toPlain)(result);
     },
     reconnect: () => session.reconnect(),
     close: () => session.stop({ state: "closed" }),
@@ -5252,16 +5325,16 @@ async function logOut(session, push) {
 var PING_MS = 5e3;
 async function register(options) {
   const connection = new Connection(checkOptions(options));
-  const host = (0, import_chunk_E3B4JWXW.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_E3B4JWXW.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, content), host);
+  const host = (0, import_chunk_LGJ4LO25.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_E3B4JWXW.form)({
+      (0, import_chunk_LGJ4LO25.form)({
         FORM_TYPE: import_chunk_RJOSATGT.REGISTER,
-        username: (0, import_chunk_E3B4JWXW.userOf)(connection.account),
+        username: (0, import_chunk_LGJ4LO25.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -5271,7 +5344,7 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_E3B4JWXW.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_LGJ4LO25.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
     throw new import_chunk_RJOSATGT.ChatError(
@@ -5279,11 +5352,11 @@ async function answerCaptcha(connection, offer, solve) {
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_E3B4JWXW.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), (0, import_chunk_E3B4JWXW.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.logUnexpected);
+    connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), (0, import_chunk_LGJ4LO25.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_E3B4JWXW.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_LGJ4LO25.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };

@@ -21,12 +21,12 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_E3B4JWXW = require("./chunk-E3B4JWXW.js");
+var import_chunk_LGJ4LO25 = require("./chunk-LGJ4LO25.js");
 var import_chunk_RJOSATGT = require("./chunk-RJOSATGT.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_E3B4JWXW.binary)(bytes));
+var toBase64 = (bytes) => btoa((0, import_chunk_LGJ4LO25.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_E3B4JWXW.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_LGJ4LO25.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -60,27 +60,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_E3B4JWXW.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_LGJ4LO25.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_E3B4JWXW.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_LGJ4LO25.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_E3B4JWXW.export_xml)("header", { sid: device }, written, (0, import_chunk_E3B4JWXW.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_E3B4JWXW.export_xml)(
+  const header = (0, import_chunk_LGJ4LO25.export_xml)("header", { sid: device }, written, (0, import_chunk_LGJ4LO25.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_LGJ4LO25.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_E3B4JWXW.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_LGJ4LO25.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_E3B4JWXW.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_LGJ4LO25.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_E3B4JWXW.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_LGJ4LO25.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -93,7 +93,7 @@ async function gcm(action, key, iv, input) {
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_E3B4JWXW.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_LGJ4LO25.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -106,7 +106,7 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_E3B4JWXW.fromUtf8, () => void 0);
+  ).then(import_chunk_LGJ4LO25.fromUtf8, () => void 0);
 }
 var CONVERSATIONS_MAX = 5e3;
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -144,7 +144,7 @@ var Conversations = class {
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_E3B4JWXW.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    if ((0, import_chunk_LGJ4LO25.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const page = await new tools.Archive(connection, groups, address).rawPage({ before: "" }).catch(tools.ignoreRefusal);
     for (const { record, stanza } of page?.rows ?? []) {
       if (record && stanza) await this.note(record, stanza);
@@ -157,7 +157,7 @@ var Conversations = class {
     const { groups, vault, isOff } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice || (0, import_chunk_E3B4JWXW.resourceOf)(conversation))
+    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice || (0, import_chunk_LGJ4LO25.resourceOf)(conversation))
       return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
@@ -222,6 +222,13 @@ function readFields(bytes) {
   }
   return fields;
 }
+function writePaddedFields(fields) {
+  const padded = (value) => [0, 7, 14, 21, 28].map((shift) => value >>> shift & 127 | (shift < 28 ? 128 : 0));
+  const parts = fields.flatMap(
+    ([number, value]) => typeof value === "number" ? [Uint8Array.of(number << 3 | VARINT, ...padded(value))] : [Uint8Array.of(number << 3 | WITH_LENGTH, ...padded(value.length)), value]
+  );
+  return concat(...parts);
+}
 var isPublicKey = (key) => key instanceof Uint8Array && key.length === 33 && key[0] === KEY_TYPE && key[32] < 128;
 function readVersioned(bytes) {
   const fields = bytes[0] === VERSION && readFields(bytes.subarray(1)) || [];
@@ -264,15 +271,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_E3B4JWXW.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_LGJ4LO25.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_E3B4JWXW.export_xml)(
+  return (0, import_chunk_LGJ4LO25.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_E3B4JWXW.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_E3B4JWXW.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_E3B4JWXW.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_E3B4JWXW.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_LGJ4LO25.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_LGJ4LO25.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_LGJ4LO25.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_LGJ4LO25.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -294,8 +301,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_E3B4JWXW.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_E3B4JWXW.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_LGJ4LO25.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_LGJ4LO25.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -303,12 +310,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_E3B4JWXW.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", asOwner((0, import_chunk_LGJ4LO25.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_E3B4JWXW.pubsub)((0, import_chunk_E3B4JWXW.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -319,20 +326,20 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_E3B4JWXW.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_E3B4JWXW.export_xml)("publish", { node }, (0, import_chunk_E3B4JWXW.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_E3B4JWXW.pubsub)(publication, (0, import_chunk_E3B4JWXW.export_xml)("publish-options", {}, open("publish-options")));
+    const open = (type) => (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.PUBSUB}#${type}`, "pubsub#access_model": "open" });
+    const publication = (0, import_chunk_LGJ4LO25.export_xml)("publish", { node }, (0, import_chunk_LGJ4LO25.export_xml)("item", { id: "current" }, payload));
+    const request = (0, import_chunk_LGJ4LO25.pubsub)(publication, (0, import_chunk_LGJ4LO25.export_xml)("publish-options", {}, open("publish-options")));
     await connection.request("set", request).catch(async (error) => {
       if (error.code !== "conflict") throw error;
       await connection.request(
         "set",
-        asOwner((0, import_chunk_E3B4JWXW.export_xml)("configure", { node }, open("node_config")))
+        asOwner((0, import_chunk_LGJ4LO25.export_xml)("configure", { node }, open("node_config")))
       );
       await connection.request("set", request);
     });
   }
 };
-var asOwner = (action) => (0, import_chunk_E3B4JWXW.export_xml)("pubsub", { xmlns: `${import_chunk_RJOSATGT.PUBSUB}#owner` }, action);
+var asOwner = (action) => (0, import_chunk_LGJ4LO25.export_xml)("pubsub", { xmlns: `${import_chunk_RJOSATGT.PUBSUB}#owner` }, action);
 var KEY_BYTES2 = 32;
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -359,7 +366,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_E3B4JWXW.fileOf)(void 0, link);
+  const file = (0, import_chunk_LGJ4LO25.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -384,7 +391,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_E3B4JWXW.webUrlOf)(link);
+  const url = (0, import_chunk_LGJ4LO25.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -1083,6 +1090,7 @@ var PICOMEMO = "AGFzbQEAAAABkgEVYAJ/fwF/YAN/f34Bf2AIf39/f39/f38Bf2AFf39/f38Bf2AD
 var ERRORS = { crypto: -2, keyGone: -6, refused: -8 };
 var NOT_FOUND = 1;
 var SKIPPED = { ratchetKey: 4, key: 36 };
+var PRE_KEY_FIELD = 13;
 var NO_PADDING = { disablePadding: true };
 var withType = (key) => concat(
   Uint8Array.of(KEY_TYPE),
@@ -1093,7 +1101,7 @@ function bundleOf(store) {
   const fields = readFields(fromBase64(store)) ?? [];
   const own = new Map(fields);
   const preKeys = fields.flatMap(
-    ([number, value]) => number === 13 ? new Map(readFields(
+    ([number, value]) => number === PRE_KEY_FIELD ? new Map(readFields(
       /** @type {Uint8Array} */
       value
     )) : []
@@ -1110,6 +1118,16 @@ function bundleOf(store) {
       key: withType(preKey.get(3))
     }))
   };
+}
+function padPreKeys(store) {
+  const pad = (preKey) => writePaddedFields(readFields(
+    /** @type {Uint8Array} */
+    preKey
+  ) ?? []);
+  const fields = readFields(fromBase64(store)) ?? [];
+  return writePaddedFields(
+    fields.map(([number, value]) => [number, number === PRE_KEY_FIELD ? pad(value) : value])
+  );
 }
 var Picomemo = class _Picomemo {
   /** @type {Record<string, (...numbers: number[]) => number>} */
@@ -1138,25 +1156,25 @@ var Picomemo = class _Picomemo {
   }
   /** @param {string} store */
   rotateSignedPreKey(store) {
-    this.#load("loadStore", store);
+    this.#loadStore(store);
     this.#call("rotateSignedPreKey");
     return this.#save("saveStore");
   }
   /** Nothing if the store does not have it. @param {string} store @param {number} id */
   replacePreKey(store, id) {
-    this.#load("loadStore", store);
+    this.#loadStore(store);
     const pair = this.#save("takePreKey", id);
     return pair ? { pair, store: this.#save("saveStore") } : void 0;
   }
   /** Nothing if the bundle is forged or has weak keys. @param {string} store @param {Bundle} bundle @param {PreKey} preKey */
   initiate(store, { signature, signedPreKey, identity }, preKey) {
-    this.#load("loadStore", store);
+    this.#loadStore(store);
     this.#write(concat(signature, signedPreKey.key, identity, preKey.key));
     return this.#exports.initiate(signedPreKey.id, preKey.id) < 0 ? void 0 : this.#save("saveSession");
   }
   /** @param {string} session @param {Uint8Array} key */
   encrypt(session, key) {
-    this.#load("loadSession", session);
+    this.#loadSession(session);
     const result = this.#read(this.#call("encryptKey", this.#write(key)));
     return {
       isExchange: Boolean(result[0]),
@@ -1171,12 +1189,12 @@ var Picomemo = class _Picomemo {
    * @returns {{key: Uint8Array, session: string} | 'duplicate' | 'too-far' | 'broken'}
    */
   decrypt({ store, preKey, session }, message, skipped) {
-    this.#load("loadStore", store);
+    this.#loadStore(store);
     if (preKey) {
       this.#write(fromBase64(preKey.pair));
       this.#call("lendPreKey", preKey.id);
     }
-    this.#load("loadSession", session);
+    this.#loadSession(session);
     this.#skipped = skipped;
     this.#write(message.ratchetKey);
     const isKnownChain = skipped.hasChain(toBase64(message.ratchetKey));
@@ -1206,9 +1224,13 @@ var Picomemo = class _Picomemo {
   #read(length) {
     return this.#memory.slice(this.#buffer, this.#buffer + length);
   }
-  /** @param {string} name @param {string} state */
-  #load(name, state) {
-    this.#call(name, this.#write(fromBase64(state)));
+  /** @param {string} store */
+  #loadStore(store) {
+    this.#call("loadStore", this.#write(padPreKeys(store)));
+  }
+  /** @param {string} session */
+  #loadSession(session) {
+    this.#call("loadSession", this.#write(fromBase64(session)));
   }
   /** @param {string} name @param {number[]} numbers */
   #save(name, ...numbers) {
@@ -1225,12 +1247,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_E3B4JWXW.hmac)(import_chunk_E3B4JWXW.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_LGJ4LO25.hmac)(import_chunk_LGJ4LO25.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_E3B4JWXW.hkdf)(
-          import_chunk_E3B4JWXW.sha256,
+        (0, import_chunk_LGJ4LO25.hkdf)(
+          import_chunk_LGJ4LO25.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -1427,7 +1449,7 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_E3B4JWXW.Value(
+  published = new import_chunk_LGJ4LO25.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
@@ -1447,7 +1469,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_E3B4JWXW.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_LGJ4LO25.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -1661,7 +1683,7 @@ var People = class {
    * @returns {Promise<T | undefined>}
    */
   #ask(connection, address, request) {
-    if ((0, import_chunk_E3B4JWXW.domainOf)(address) === (0, import_chunk_E3B4JWXW.domainOf)(connection.account)) return request;
+    if ((0, import_chunk_LGJ4LO25.domainOf)(address) === (0, import_chunk_LGJ4LO25.domainOf)(connection.account)) return request;
     return new Promise((resolve, reject) => {
       const cancel = connection.after(REMOTE_WAIT_MS, () => resolve(void 0));
       request.then(
@@ -1676,7 +1698,7 @@ var OVERLAP_MS = 6e4;
 var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
 var CatchUp = class {
   /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_E3B4JWXW.Signal();
+  completed = new import_chunk_LGJ4LO25.Signal();
   #base;
   #handle;
   /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
@@ -1775,8 +1797,8 @@ function describesText(element) {
   return [import_chunk_RJOSATGT.REPLY, import_chunk_RJOSATGT.CORRECT, import_chunk_RJOSATGT.STYLING, import_chunk_RJOSATGT.EIDER_CLIENT].includes(element.getNS() ?? "");
 }
 var Receiver = class {
-  /** @type {Signal<Debt>} */
-  owes = new import_chunk_E3B4JWXW.Signal();
+  /** @type {Signal<EmptyMessageRequest>} */
+  needsEmptyMessage = new import_chunk_LGJ4LO25.Signal();
   catchUp;
   #base;
   #people;
@@ -1818,7 +1840,9 @@ var Receiver = class {
     const { device } = envelope;
     const text = typeof found === "object" ? await decryptText(fromBase64(found.key), envelope) : void 0;
     if (typeof found !== "object" || text === void 0) {
-      const problem = found || envelope.keys.length > 0 || !device ? "failed" : "not-for-this-device";
+      const isForThisDevice = Boolean(found) || envelope.keys.length > 0;
+      let problem = "not-for-this-device";
+      if (isForThisDevice || !device) problem = "failed";
       return { ...record, content: { ...record.content, encryption: { device, problem } } };
     }
     const isKnown = !found.identity || isTrusted(deviceOf(await this.#people.get(incoming.sender), device), found.identity);
@@ -1904,7 +1928,11 @@ var Receiver = class {
     }
     if (failures.includes("too-far") && skipsMax < SKIPPED_MAX) return "too-far";
     if (failures.some((failure) => failure !== "duplicate"))
-      this.owes.emit({ person: sender, device: envelope.device, brokenAt: time });
+      this.needsEmptyMessage.emit({
+        person: sender,
+        device: envelope.device,
+        brokenAt: time
+      });
     return void 0;
   }
   /**
@@ -1926,16 +1954,16 @@ var Receiver = class {
     ];
     for (const write of envelope.payload ? writes : writes.reverse()) await write();
     if (Number(session.unanswered) >= UNANSWERED_MAX)
-      this.owes.emit({ person: sender, device: device.id });
+      this.needsEmptyMessage.emit({ person: sender, device: device.id });
     return found;
   }
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_E3B4JWXW.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_LGJ4LO25.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_E3B4JWXW.readPayload)((0, import_chunk_E3B4JWXW.export_xml)("message", {}, (0, import_chunk_E3B4JWXW.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_LGJ4LO25.readPayload)((0, import_chunk_LGJ4LO25.export_xml)("message", {}, (0, import_chunk_LGJ4LO25.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
   return {
     ...record,
@@ -1949,7 +1977,7 @@ var AFFILIATIONS = ["owner", "admin", "member"];
 var SMALL_GROUP = 20;
 var LIST_REUSE_MS = 6e4;
 var REPAIR_INTERVAL_MS = 3e5;
-var DEBTS_MAX = 1e3;
+var EMPTY_MESSAGES_MAX = 1e3;
 var Sender = class {
   #base;
   #people;
@@ -1957,8 +1985,8 @@ var Sender = class {
   #conversations;
   /** By group, when its members' device lists were read. @type {Map<string, number>} */
   #listsReadAt = /* @__PURE__ */ new Map();
-  /** A debt that is lost returns with the device's next message. @type {Map<string, Debt>} */
-  #debts = /* @__PURE__ */ new Map();
+  /** A request that is lost returns with the device's next message. @type {Map<string, EmptyMessageRequest>} */
+  #emptyMessages = /* @__PURE__ */ new Map();
   /**
    * @param {import('./cipher.js').Base} base
    * @param {import('./cipher.js').Shared} shared
@@ -1970,19 +1998,19 @@ var Sender = class {
     this.#own = own;
     this.#conversations = conversations;
     const job = new base.tools.Job(base.session, async (connection) => {
-      if (this.#debts.size === 0) return;
+      if (this.#emptyMessages.size === 0) return;
       await receiver.catchUp.attempted(connection);
-      for (const [name, debt] of this.#debts) {
-        await this.#settle(connection, debt).catch(base.tools.ignoreRefusal);
-        if (this.#debts.get(name) === debt) this.#debts.delete(name);
+      for (const [name, request] of this.#emptyMessages) {
+        await this.#sendEmptyMessage(connection, request).catch(base.tools.ignoreRefusal);
+        if (this.#emptyMessages.get(name) === request) this.#emptyMessages.delete(name);
       }
     });
     base.session.online.on(() => job.schedule());
-    receiver.owes.on((debt) => {
-      const name = `${debt.person} ${debt.device}`;
-      const isOutdated = Number(this.#debts.get(name)?.brokenAt) > (debt.brokenAt ?? 0);
-      if (base.isOff || isOutdated || this.#debts.size >= DEBTS_MAX) return;
-      this.#debts.set(name, debt);
+    receiver.needsEmptyMessage.on((request) => {
+      const name = `${request.person} ${request.device}`;
+      const isOutdated = Number(this.#emptyMessages.get(name)?.brokenAt) > (request.brokenAt ?? 0);
+      if (base.isOff || isOutdated || this.#emptyMessages.size >= EMPTY_MESSAGES_MAX) return;
+      this.#emptyMessages.set(name, request);
       job.schedule();
     });
   }
@@ -1998,13 +2026,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_E3B4JWXW.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_LGJ4LO25.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_E3B4JWXW.compose)(entry, isGroup);
+    const plain = (0, import_chunk_LGJ4LO25.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async ({ id }) => {
@@ -2029,12 +2057,12 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_E3B4JWXW.export_xml)(
+    return (0, import_chunk_LGJ4LO25.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
-      (0, import_chunk_E3B4JWXW.export_xml)("encryption", { xmlns: import_chunk_RJOSATGT.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_E3B4JWXW.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_LGJ4LO25.export_xml)("encryption", { xmlns: import_chunk_RJOSATGT.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_LGJ4LO25.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -2079,7 +2107,7 @@ var Sender = class {
    * @param {string} address
    */
   async #readersOf(connection, address) {
-    if ((0, import_chunk_E3B4JWXW.resourceOf)(address))
+    if ((0, import_chunk_LGJ4LO25.resourceOf)(address))
       throw this.#refusal("Private messages through a group cannot be encrypted.");
     const { groups, tools } = this.#base;
     const group = groups.find(address);
@@ -2090,12 +2118,12 @@ var Sender = class {
         "Only a private group that shows its members' addresses can be encrypted."
       );
     const lists = AFFILIATIONS.map(
-      (affiliation) => connection.request("get", (0, import_chunk_E3B4JWXW.adminQuery)({ affiliation }), address)
+      (affiliation) => connection.request("get", (0, import_chunk_LGJ4LO25.adminQuery)({ affiliation }), address)
     );
     const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
     if (!results) throw this.#refusal("The group does not show its members to this user.");
     const items = results.flatMap((list) => list?.getChildren("item") ?? []);
-    return items.map(({ attrs }) => (0, import_chunk_E3B4JWXW.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+    return items.map(({ attrs }) => (0, import_chunk_LGJ4LO25.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
   }
   /**
    * Advances the device's session.
@@ -2112,15 +2140,15 @@ var Sender = class {
     );
     return { device: device.id, ...encryptKey(picomemo, current, key) };
   }
-  /** @param {Connection} connection @param {Debt} debt */
-  async #settle(connection, { person: address, device: id, brokenAt }) {
+  /** @param {Connection} connection @param {EmptyMessageRequest} request */
+  async #sendEmptyMessage(connection, { person: address, device: id, brokenAt }) {
     const { vault, session } = this.#base;
     const isDue = (device) => {
       const [current] = device?.sessions ?? [];
       if (brokenAt === void 0) return Number(current?.unanswered) >= UNANSWERED_MAX;
       return brokenAt >= (current?.time ?? 0) && session.clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS;
     };
-    if ((0, import_chunk_E3B4JWXW.resourceOf)(address) || !isDue(deviceOf(await this.#people.get(address), id))) return;
+    if ((0, import_chunk_LGJ4LO25.resourceOf)(address) || !isDue(deviceOf(await this.#people.get(address), id))) return;
     const keys = await this.#own.ready(connection);
     const published = await this.#people.lookUp(connection, keys, address, {
       readsAll: brokenAt !== void 0
@@ -2143,11 +2171,11 @@ var Sender = class {
     if (!encrypted) return;
     const envelope = writeEnvelope({ device: keys.id, iv, keys: [encrypted] });
     connection.send(
-      (0, import_chunk_E3B4JWXW.export_xml)(
+      (0, import_chunk_LGJ4LO25.export_xml)(
         "message",
-        { to: address, type: "chat", id: (0, import_chunk_E3B4JWXW.randomId)() },
+        { to: address, type: "chat", id: (0, import_chunk_LGJ4LO25.randomId)() },
         envelope,
-        (0, import_chunk_E3B4JWXW.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS })
+        (0, import_chunk_LGJ4LO25.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS })
       )
     );
   }
@@ -2194,7 +2222,7 @@ var Table = class {
   }
   /** @param {string} key */
   #partOf(key) {
-    return this.#part((0, import_chunk_E3B4JWXW.sha256)((0, import_chunk_E3B4JWXW.utf8)(key))[0] % this.#parts);
+    return this.#part((0, import_chunk_LGJ4LO25.sha256)((0, import_chunk_LGJ4LO25.utf8)(key))[0] % this.#parts);
   }
   /** @param {number} number */
   #part(number) {
@@ -2274,10 +2302,10 @@ async function openVault(session, { ChatError }) {
   };
 }
 async function features() {
-  const names = [...import_chunk_E3B4JWXW.OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
+  const names = [...import_chunk_LGJ4LO25.OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_E3B4JWXW.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_LGJ4LO25.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
@@ -2335,15 +2363,15 @@ function omemo({ isOff = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_E3B4JWXW.Value(
+  device = new import_chunk_LGJ4LO25.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_E3B4JWXW.Value(
+  conversations = new import_chunk_LGJ4LO25.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_E3B4JWXW.Value(
+  notices = new import_chunk_LGJ4LO25.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
@@ -2388,7 +2416,7 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_E3B4JWXW.normalise)(conversation), () => ({
+    await conversations.change((0, import_chunk_LGJ4LO25.normalise)(conversation), () => ({
       isEncrypted: isEncrypted2,
       offAt: session.clock.now()
     }));
@@ -2396,18 +2424,18 @@ var Omemo = class {
   /** @param {string} conversation */
   async withoutKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.withoutKeys(await session.connected(), (0, import_chunk_E3B4JWXW.normalise)(conversation));
+    return sender.withoutKeys(await session.connected(), (0, import_chunk_LGJ4LO25.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_E3B4JWXW.normalise);
-    await conversations.change((0, import_chunk_E3B4JWXW.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_LGJ4LO25.normalise);
+    await conversations.change((0, import_chunk_LGJ4LO25.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_E3B4JWXW.bare)((0, import_chunk_E3B4JWXW.normalise)(given));
+    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -2423,7 +2451,7 @@ var Omemo = class {
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_E3B4JWXW.bare)((0, import_chunk_E3B4JWXW.normalise)(given));
+    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async () => {
@@ -2441,7 +2469,7 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_E3B4JWXW.bare)((0, import_chunk_E3B4JWXW.normalise)(given));
+    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }
