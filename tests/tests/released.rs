@@ -93,21 +93,36 @@ fn releases() -> Result<Vec<PathBuf>> {
 /// Checks all data of the release in `release`. Its SQLite file and its cluster can have different tokens and secrets, so
 /// `secrets` is the directory with those of the database that the server runs on.
 async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
-    let values: Values = toml::from_str(&read_optional(&secrets.join("values.toml"))?)?;
+    let values = read_values(secrets)?;
     if let Some(device) = values.get("push_device") {
         check_push(server, device).await?;
     }
     if let Some(secret) = values.get("hook_secret") {
         check_hook(server, secret).await?;
     }
-    check_user_data(server, release, values).await?;
+    run_script(server, &release.join("people.script"), values).await?;
+    check_files(server, release).await?;
     check_token(server, secrets).await
 }
 
-/// Runs `people.script`, whose users log in with their stored passwords and check their data.
-async fn check_user_data(server: &Server, release: &Path, mut values: Values) -> Result<()> {
+/// Runs `occupants.script`, if the release has one. It needs the database itself, because a backup has no occupants.
+async fn check_occupants(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
+    let file = release.join("occupants.script");
+    if !file.exists() {
+        return Ok(());
+    }
+    run_script(server, &file, read_values(secrets)?).await
+}
+
+fn read_values(secrets: &Path) -> Result<Values> {
+    let text = read_optional(&secrets.join("values.toml"))?;
+    Ok(toml::from_str(&text)?)
+}
+
+/// Runs a script whose users log in with their stored passwords and check their data.
+async fn run_script(server: &Server, file: &Path, mut values: Values) -> Result<()> {
     values.insert("host".to_owned(), server.domain.clone());
-    let text = std::fs::read_to_string(release.join("people.script"))?;
+    let text = std::fs::read_to_string(file)?;
     let mut run = Run {
         servers: &[server],
         remote: None,
@@ -130,10 +145,15 @@ async fn check_user_data(server: &Server, release: &Path, mut values: Values) ->
             run.clients.insert(format!("{user}/new"), client);
         }
         for step in &script.steps {
-            let what = || format!("{}, line {}", release.display(), step.line);
+            let what = || format!("{}, line {}", file.display(), step.line);
             steps::step(&mut run, step).await.with_context(what)?;
         }
     }
+    Ok(())
+}
+
+/// Checks that the release's uploaded files are still served.
+async fn check_files(server: &Server, release: &Path) -> Result<()> {
     for file in files_below(&release.join("files"))? {
         let path = file.strip_prefix(release)?.display().to_string();
         let response = download(server, &path).await?;
@@ -264,6 +284,7 @@ async fn databases_open_on_sqlite() -> Result<()> {
         copy_uploads(&release, &server)?;
         server.run()?;
         check(&server, &release, &release).await?;
+        check_occupants(&server, &release, &release).await?;
     }
     Ok(())
 }
@@ -316,6 +337,7 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
         ))?;
         server.run()?;
         check(&server, release, cluster).await?;
+        check_occupants(&server, release, cluster).await?;
         check_certificate(&server, &certificate).await?;
     }
     Ok(())
