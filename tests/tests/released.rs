@@ -105,7 +105,7 @@ async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     check_token(server, secrets).await
 }
 
-/// Runs `occupants.script`, if the release has one. It needs the database itself, because a backup has no occupants.
+/// Runs `occupants.script`, if the release has one. It is not for backups, because restoring that of a cluster empties its rooms.
 async fn check_occupants(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     let file = release.join("occupants.script");
     if !file.exists() {
