@@ -1,4 +1,4 @@
-# Runs each suite of tests/run as a job of its own. A scheduled or manual run has the long forms.
+# Runs each suite of both tiers of tests/run as a job of its own. A scheduled or manual run has the long forms.
 name: Test
 
 on:
@@ -59,7 +59,6 @@ jobs:
       # The build settings of .ci/run, which gives the reasons.
       AWS_LC_SYS_NO_JITTER_ENTROPY: "1"
       CARGO_INCREMENTAL: "0"
-      CARGO_PROFILE_DEV_DEBUG: "false"
       RUST_BACKTRACE: "0"
     steps:
       # The build and the tools take 13 GiB before any package is installed, and GitHub promises only 14 GB.
@@ -90,6 +89,6 @@ jobs:
       - run: echo "$ARGUMENTS" | xargs tests/run
         env:
           ARGUMENTS: ${{ matrix.arguments }}
-      # Only a whole run of tests/run includes the doctests.
+      # No single suite includes the doctests.
       - if: matrix.arguments == 'lint'
         run: cargo test --workspace --locked --doc

@@ -25,6 +25,8 @@ stop_tree() {
 
 # If set, a step that cannot run fails.
 STRICT=""
+# If "no", steps run with what the machine has.
+INSTALLS=yes
 # Becomes 1 when a step has failed.
 STATUS=0
 # The exit code of a step that did not run, and has printed "skipped: WHY".
@@ -36,6 +38,7 @@ SKIPPED=77
 lacks() {
     local output=$WORK/install-$1
     MISSING=""
+    [ $INSTALLS = yes ] || return 1
     { tests/install --check ${NEEDS[$1]:-} && tests/install ${NEEDS[$1]:-} ${WANTS[$1]:-}; } 2>&1 | tee "$output" && return 1
     MISSING=$(sed -n '$s/.*missing: //p' "$output" | tee -a "$WORK/missing")
 }
@@ -75,7 +78,7 @@ step() {
     elif [ "$status" = $SKIPPED ] && grep -qa '^skipped: ' "$log"; then
         result=skipped
     fi
-    printf '%-12s %-8s %5d s %5d s CPU\n' "$name" $result "$wall" $((user + system)) |
+    printf '%-15s %-8s %5d s %5d s CPU\n' "$name" $result "$wall" $((user + system)) |
         tee -a "$WORK/results" | sed 's/^/==== /' >&3
     [ $result != FAILED ] || { STATUS=1 && return 1; }
 }

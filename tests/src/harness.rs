@@ -37,6 +37,7 @@ pub use places::{
     NAMED, eider, is_long, older_binary, repository, require_root, temporary_directory,
 };
 pub use postgres::free_port;
+pub use postgres::tier::{external, refuse_in_first_tier};
 pub use prometheus::Prometheus;
 pub use relay::Relay;
 pub use slapd::Slapd;

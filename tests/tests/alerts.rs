@@ -2,12 +2,11 @@
 
 mod monitoring;
 
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Kind, Server, external};
 use eider_tests::scripts::client::{Client, Received, Transport};
 use eider_tests::scripts::component;
 use eider_tests::scripts::run::PASSWORD;
@@ -86,7 +85,7 @@ async fn dashboard_queries(server: &Server) -> Result<Vec<String>> {
 fn check_rules(server: &Server, rules: &str) -> Result<()> {
     let file = server.directory.join("rules.yml");
     std::fs::write(&file, rules)?;
-    let mut promtool = Command::new("promtool");
+    let mut promtool = external("promtool");
     let output = promtool.args(["check", "rules"]).arg(file).output();
     let output = output.context("promtool: run `tests/install prometheus`")?;
     ensure!(output.status.success(), "{output:?}\n{rules}");

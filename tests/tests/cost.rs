@@ -2,10 +2,9 @@
 //! machine's speed and load do not matter.
 
 use std::path::Path;
-use std::process::Command;
 
 use eider_tests::fuzz::cost::SHAPES;
-use eider_tests::harness::temporary_directory;
+use eider_tests::harness::{external, temporary_directory};
 
 /// The allowed cost ratio for twice the input, excluding fixed costs. Sorting is a little over 2,
 /// and quadratic growth is 4.
@@ -17,7 +16,7 @@ const SMALL: f64 = 60_000.0;
 #[test]
 fn twice_the_bytes_cost_twice() {
     let directory = temporary_directory().expect("a directory");
-    let output = Command::new("valgrind")
+    let output = external("valgrind")
         .args(["--tool=callgrind", "--quiet"])
         .arg("--dump-after=*fuzz::cost::measured*")
         .arg(format!("--callgrind-out-file={}/out", directory.display()))

@@ -7,11 +7,11 @@
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Read as _};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{Kind, Server};
+use eider_tests::harness::{Kind, Server, external};
 use eider_tests::scripts::client::TIMEOUT;
 use futures_util::future::try_join_all;
 
@@ -47,7 +47,7 @@ impl Disk {
         let eider = PathBuf::from(server.command_line()?.get_program());
         let wrapper = server.directory.join("eider-on-disk");
         let data = server.directory.join("data");
-        let mut holder = Command::new("unshare")
+        let mut holder = external("unshare")
             .args(["--user", "--map-root-user", "--mount", "sh", "-c", HOLDER])
             .args([&data, &wrapper, &eider])
             .stdin(Stdio::piped())

@@ -5,11 +5,13 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider_tests::harness::{eider, free_port, isolated, temporary_directory};
+use eider_tests::harness::{
+    eider, external, free_port, isolated, refuse_in_first_tier, temporary_directory,
+};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// A generous timeout for each wait.
@@ -40,6 +42,7 @@ impl Waiting {
         manager.set_read_timeout(Some(TIMEOUT))?;
         let log = std::fs::File::create(directory.join("log"))?;
         let namespace = "--user --map-root-user --pid --fork --mount-proc --kill-child";
+        refuse_in_first_tier("user namespaces");
         let outside = isolated("unshare")
             .args(namespace.split(' '))
             .arg(eider()?)
@@ -122,7 +125,7 @@ fn problems(unit: &str) -> Result<Vec<String>> {
     std::fs::write(&file, unit)?;
     // systemd warns about the modes that some umasks give.
     std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644))?;
-    let verified = Command::new("systemd-analyze")
+    let verified = external("systemd-analyze")
         .args(["verify", "--man=no", "--recursive-errors=no"])
         .arg(&file)
         .env("SYSTEMD_LOG_LEVEL", "notice")

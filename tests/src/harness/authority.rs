@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::{free_port, repository, temporary_directory};
+use super::{external, free_port, repository, temporary_directory};
 use crate::load::process::listens;
 
 /// The startup timeout of both programs.
@@ -50,12 +50,13 @@ pub struct Authority {
 /// A program that `tests/run install` fetches.
 pub(super) fn tool(name: &str) -> Result<Command> {
     let path = repository().join("target/tools").join(name);
+    let command = external(&path);
     ensure!(
         path.is_file(),
         "{} is missing: tests/run install",
         path.display()
     );
-    Ok(Command::new(path))
+    Ok(command)
 }
 
 impl Authority {

@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{Cluster, PROXY, Server, free_port, isolated, repository, temporary_directory};
+use super::{
+    Cluster, PROXY, Server, external, free_port, isolated, repository, temporary_directory,
+};
 use crate::load::process::listens;
 
 /// The startup timeout.
@@ -107,23 +109,11 @@ impl ReverseProxy {
         Ok((Self::run_haproxy(&config, &ports)?, ports))
     }
 
-    /// Forwards a port to one server, without the PROXY protocol.
-    pub fn haproxy_plain(server: SocketAddr) -> Result<(ReverseProxy, u16)> {
-        let port = free_port()?;
-        let config =
-            format!("{HAPROXY}listen plain\n bind 127.0.0.1:{port}\n server one {server}\n");
-        Ok((Self::run_haproxy(&config, &[port])?, port))
-    }
-
-    pub fn pid(&self) -> u32 {
-        self.child.id()
-    }
-
     fn run_haproxy(config: &str, ports: &[u16]) -> Result<ReverseProxy> {
         let directory = temporary_directory()?;
         let file = directory.join("haproxy.cfg");
         std::fs::write(&file, config)?;
-        let mut command = Command::new("/usr/sbin/haproxy");
+        let mut command = external("/usr/sbin/haproxy");
         command.arg("-db").arg("-f").arg(file);
         Self::run(command, directory, ports)
     }
@@ -143,7 +133,7 @@ impl ReverseProxy {
              server {{\nlisten {address}:{port} ssl;\n{server}\n}}\n}}\n"
         );
         std::fs::write(&file, config)?;
-        let mut command = Command::new("/usr/sbin/nginx");
+        let mut command = external("/usr/sbin/nginx");
         command.arg("-p").arg(&directory).arg("-c").arg(file);
         Self::run(command, directory, &[port])
     }

@@ -13,6 +13,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use anyhow::{Context, Result, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
+use super::external;
+
 /// Where members reach the database.
 pub const DATABASE: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The size of a host's disk.
@@ -49,7 +51,7 @@ struct NamespaceHolder(Child);
 
 impl NamespaceHolder {
     fn new() -> Result<Self> {
-        let mut guard = Command::new("unshare");
+        let mut guard = external("unshare");
         guard.args(["--net", "--mount", "sh", "-c", GUARD]);
         guard.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut holder = Self(guard.spawn().context("unshare")?);

@@ -4,13 +4,13 @@ use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{START_TIMEOUT, free_port, log_tail, repository, temporary_directory};
+use super::{START_TIMEOUT, external, free_port, log_tail, repository, temporary_directory};
 use crate::load::process::listens;
 
 /// It has characters that must be encoded in Basic authentication.
@@ -33,7 +33,7 @@ impl OidcProvider {
         let (port, control_port, directory) = (free_port()?, free_port()?, temporary_directory()?);
         let log = directory.join("log");
         // Node finds the imports of a script on its standard input in the working directory.
-        let child = Command::new("node")
+        let child = external("node")
             .arg("--input-type=module")
             .current_dir(repository().join("target/tools/oidc-provider"))
             .env("PORT", port.to_string())

@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, ensure};
 
 use super::postgres::new_directory;
+use super::refuse_in_first_tier;
 
 /// The `eider` binary that a command line has named.
 pub static NAMED: OnceLock<PathBuf> = OnceLock::new();
@@ -54,6 +55,7 @@ pub fn is_long() -> bool {
 /// Fails unless this process runs as root. A test that calls it has a name ending in `_as_root`, by which `tests/run`
 /// skips it for other users.
 pub fn require_root(reason: &str) -> Result<()> {
+    refuse_in_first_tier("root");
     ensure!(
         rustix::process::geteuid().is_root(),
         "this test needs root for {reason}: run it as root, or pass `--skip _as_root`"

@@ -21,6 +21,8 @@ mod port;
 pub mod recovery;
 #[path = "template.rs"]
 mod template;
+#[path = "tier.rs"]
+pub mod tier;
 pub use directory::new_directory;
 pub use port::free_port;
 
@@ -59,6 +61,7 @@ struct Installation {
 impl Installation {
     /// The binaries in the directory `EIDER_TESTS_POSTGRES`, or else the newest installed version.
     fn find() -> io::Result<Self> {
+        tier::refuse_in_first_tier("PostgreSQL");
         if let Some(programs) = std::env::var_os("EIDER_TESTS_POSTGRES") {
             return Ok(Self {
                 programs: programs.into(),

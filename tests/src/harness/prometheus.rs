@@ -2,13 +2,13 @@
 
 use std::fs::File;
 use std::net::Ipv4Addr;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{Server, free_port, http_get};
+use super::{Server, external, free_port, http_get};
 
 /// A running Prometheus. It is killed when this value is dropped. Its files are in the first server's directory.
 pub struct Prometheus {
@@ -31,7 +31,7 @@ impl Prometheus {
         std::fs::write(directory.join("rules.yml"), rules)?;
         std::fs::write(directory.join("prometheus.yml"), config.to_string())?;
         let port = free_port()?;
-        let child = Command::new("prometheus")
+        let child = external("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
             .current_dir(&directory)

@@ -1,6 +1,6 @@
 //! Runs Debian's Prosody. The protocol scripts use the configuration here, and the federation and load tests have their own.
 
-use super::Server;
+use super::{Server, external};
 use anyhow::{Result, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -53,7 +53,7 @@ pub fn openssl(directory: &Path) -> Result<()> {
 
 /// The command that runs the server in `directory` in the foreground.
 pub fn command(directory: &Path) -> Command {
-    let mut command = Command::new("prosody");
+    let mut command = external("prosody");
     command
         .args(["-F", "--config"])
         .arg(directory.join(CONFIG_FILE))

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{START_TIMEOUT, free_port, log_tail, prosody, temporary_directory};
+use super::{START_TIMEOUT, external, free_port, log_tail, prosody, temporary_directory};
 use crate::load::process::listens;
 
 const CONFIG: &str = "\
@@ -98,7 +98,7 @@ impl Slapd {
         let log = self.directory.join("log");
         let (port, ldaps_port) = (self.port, self.ldaps_port);
         let urls = format!("ldap://127.0.0.1:{port} ldaps://127.0.0.1:{ldaps_port}");
-        let child = Command::new("/usr/sbin/slapd")
+        let child = external("/usr/sbin/slapd")
             .args(["-d", "stats", "-h", &urls, "-f"])
             .arg(self.directory.join("slapd.conf"))
             .stdin(Stdio::null())
@@ -141,7 +141,7 @@ impl Slapd {
 
     /// Applies LDIF as the administrator. Records without a `changetype` are added.
     pub fn change(&self, ldif: &str) -> Result<()> {
-        let mut child = Command::new("ldapmodify")
+        let mut child = external("ldapmodify")
             .args(["-a", "-x", "-H", &format!("ldap://127.0.0.1:{}", self.port)])
             .args(["-D", "cn=admin,dc=example,dc=org", "-w", "admin-secret"])
             .stdin(Stdio::piped())

@@ -1,12 +1,10 @@
 //! Logins with a product's own JWT. The server gets its keys in one of three ways: as a `secret`, *listed* in the option
 //! `keys`, or *published* at `jwks_url`. npm's `jose` signs the tokens for published keys, and OpenSSL the others.
 
-use std::process::Command;
-
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD as BASE64_URL};
-use eider_tests::harness::{Kind, OidcProvider, Server};
+use eider_tests::harness::{Kind, OidcProvider, Server, external};
 use eider_tests::scripts::client::{Client, Transport};
 use serde_json::{Value, json};
 
@@ -56,7 +54,7 @@ async fn refused(
 }
 
 fn openssl(server: &Server, arguments: &str) -> Result<Vec<u8>> {
-    let output = Command::new("openssl")
+    let output = external("openssl")
         .args(arguments.split(' '))
         .current_dir(&server.directory)
         .output()?;

@@ -7,10 +7,8 @@
 //! `Slapd::options` returns working options, one per line. The tests append lines or replace text in them. Replacing a key with
 //! `#` turns its line into a TOML comment, which removes the option.
 
-use std::process::Command;
-
 use anyhow::Result;
-use eider_tests::harness::{Server, Slapd, free_port};
+use eider_tests::harness::{Server, Slapd, external, free_port};
 
 use super::{expect, findings, stopped};
 use crate::commands::run;
@@ -178,7 +176,7 @@ fn certificates_can_be_pinned_and_presented() -> Result<()> {
         let arguments = format!(
             "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} -keyout {name}.key -out {name}.pem"
         );
-        let output = Command::new("openssl")
+        let output = external("openssl")
             .args(arguments.split(' '))
             .current_dir(&scratch.directory)
             .output()?;

@@ -9,7 +9,9 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{OidcProvider, Slapd, free_port, repository, temporary_directory};
+use eider_tests::harness::{
+    OidcProvider, Slapd, free_port, refuse_in_first_tier, repository, temporary_directory,
+};
 use rusqlite::Connection;
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -210,6 +212,7 @@ impl Row for Program {
     }
 
     fn source(&self) -> String {
+        refuse_in_first_tier("Python packages");
         let (root, directory) = (repository().display(), self.0.0.display());
         format!(
             "kind = 'command'\n[hosts.source.command]\nprocesses = 1\n\
