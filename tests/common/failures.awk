@@ -23,6 +23,8 @@ FNR == 1 { finish_log(); step = FILENAME; gsub(/^.*\/|\.log$/, "", step); found 
 { last[++seen % MAX_REASON] = $0 }
 
 /^ *(FAIL|TIMEOUT|ABORT|SIG[A-Z]+|FAIL \+ LEAK|LEAK-FAIL) \[/ { start($(NF - 1) " " $NF " (" $1 ")", "nextest"); next }
+/^---- .* stdout ----$/ { start($2, "nextest"); next }
+/^failures:$/ { kind = ""; next }
 /^ *(PASS|SLOW|LEAK|Summary) \[|^ *[Ss]tack backtrace:|^error: (test|could not compile)|^ok |^protocol scripts/ { kind = ""; next }
 
 # A Rust test's reason starts at its first panic or error, if it has one.

@@ -43,15 +43,18 @@ outside_group() {
 
 # run_group GROUP TARGET...: runs the group's tests with `cargo test`, which needs no additional test runner.
 run_group() {
-    local group=$1 target selection others status=0
+    local group=$1 target selection others status=0 seconds=1800
     shift
+    [ -z "${EIDER_TESTS_LONG:-}" ] || seconds=7200
+    local time_limit="target.'cfg(all())'.runner = 'timeout --foreground $seconds'"
+
     for target in "$@"; do
         selection=--test=$target
         [ "$target" != lib ] || selection=--lib
         others=$(cargo test --quiet --workspace "$selection" -- --list | outside_group "$group" "$target") || return 1
         # Most tests wait for servers and timers, so more of them run at once than a small machine has cores.
         # shellcheck disable=SC2046,SC2086 # Each word is a name.
-        isolated timeout --foreground 3600 cargo test --workspace --no-fail-fast "$selection" -- --test-threads=4 --exact \
+        isolated cargo --config "$time_limit" test --workspace --no-fail-fast "$selection" -- --test-threads=4 --exact \
             $([ -z "$others" ] || printf -- '--skip=%s\n' $others) || status=1
     done
     return $status
@@ -87,6 +90,7 @@ first_tier() {
 
     step build || return 1
     if has_doctests; then step doctests; fi
+    finish_background
     step single-scripts
     if has_postgresql; then step cluster-scripts; fi
 
