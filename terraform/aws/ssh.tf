@@ -11,6 +11,9 @@ resource "aws_ec2_instance_connect_endpoint" "ssh" {
   subnet_id          = local.subnet_ids["machines"][0]
   security_group_ids = [aws_security_group.ssh[0].id]
   tags               = local.tags
+
+  # In a subnet with IPv6, AWS would choose dualstack, and then refuse the provider's default of preserve_client_ip.
+  ip_address_type = "ipv4"
 }
 
 resource "aws_security_group" "ssh" {

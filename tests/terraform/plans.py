@@ -262,6 +262,8 @@ class Plans(unittest.TestCase):
     def test_ssh_is_not_open_to_the_internet(self) -> None:
         for deployment, count in [("default", 0), ("everything", 1), ("one", 1)]:
             self.assertEqual(len(self.planned(deployment, "aws_ec2_instance_connect_endpoint")), count)
+        endpoints = [one for one in self.plan["resource_changes"] if one["type"] == "aws_ec2_instance_connect_endpoint"]
+        self.assertEqual({one["change"]["after"].get("ip_address_type") for one in endpoints}, {"ipv4"})
         rules = [one["change"]["after"] for one in self.plan["resource_changes"] if one["type"].endswith("_ingress_rule")]
         self.assertEqual([(one["cidr_ipv4"], one["cidr_ipv6"]) for one in rules if one["to_port"] == 22], [(None, None)] * 2)
 
