@@ -109,6 +109,11 @@ impl Failure {
              run eider check to test this server's certificate, SRV records and port 5269"
         } else if self.text.contains(NOT_PUBLIC) {
             "add the address to federation.networks, or set it in [[federation.domains]], then run: eider reload"
+        } else if self.cause == Cause::Refusal
+            && self.text.contains(StreamCondition::NotAuthorized.as_str())
+        {
+            "if the remote server has no dialback, it may insist on a certificate for client authentication, which Let's \
+             Encrypt no longer issues: ask its operator to enable dialback (mod_s2s_dialback in ejabberd); also run eider check"
         } else {
             self.cause.remedy()
         }
@@ -156,5 +161,17 @@ impl From<&StreamEnd> for Failure {
 impl From<StreamEnd> for Failure {
     fn from(end: StreamEnd) -> Failure {
         Failure::from(&end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_refuses_the_certificate_is_asked_for_dialback() {
+        let remedy = |error: &str| Failure::from(StreamEnd::PeerError(error.to_owned())).remedy();
+        assert!(remedy("not-authorized").contains("enable dialback"));
+        assert!(!remedy("policy-violation").contains("dialback"));
     }
 }
