@@ -92,6 +92,27 @@ pub enum OpenError {
     Raft(String),
 }
 
+impl OpenError {
+    /// Whether the member's files are damaged or incomplete, so that no later attempt can succeed. A failure to read them, and a
+    /// newer format, are not damage.
+    pub fn is_damage(&self) -> bool {
+        use crate::log::Error as Log;
+        use crate::snapshot::file::Error as Snapshot;
+
+        match self {
+            Self::Identity(why) => *why != crate::identity::UNKNOWN_FORMAT,
+            Self::Log(error) => matches!(
+                error,
+                Log::Corrupt { .. } | Log::Foreign { .. } | Log::Missing(_) | Log::Gap { .. }
+            ),
+            Self::Snapshot(error) => {
+                matches!(error, Snapshot::Damaged { .. } | Snapshot::Content(_))
+            }
+            Self::Io { .. } | Self::State(_) | Self::Raft(_) => false,
+        }
+    }
+}
+
 /// The store has failed, and the process should exit. Its state is on disk, and a restart recovers it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the Raft store has failed: {reason}")]

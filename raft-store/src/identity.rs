@@ -23,6 +23,8 @@ const BYTES_OF_FORMAT_1: usize = 23;
 const NAME: &str = "identity";
 const UNFINISHED: &str = "identity.unfinished";
 
+pub(crate) const UNKNOWN_FORMAT: &str = "this version cannot read its format";
+
 /// The contents of the identity file, which ties a data directory to one member id and one cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Identity {
@@ -102,7 +104,7 @@ impl Identity {
             return Err(OpenError::Identity("damaged"));
         }
         let read = Self::read(Reader::new(content)).ok().flatten();
-        read.ok_or(OpenError::Identity("this version cannot read its format"))
+        read.ok_or(OpenError::Identity(UNKNOWN_FORMAT))
     }
 
     /// Returns `None` if the magic bytes or the format are unknown.

@@ -11,6 +11,7 @@ mod ban_lists;
 mod binding;
 mod commands;
 mod copies;
+mod damage;
 mod degraded;
 mod departures;
 mod domains;

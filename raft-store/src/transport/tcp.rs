@@ -79,6 +79,20 @@ pub enum Error {
     Tls(#[from] rustls::Error),
 }
 
+impl Error {
+    /// Whether the member's identity or credentials are damaged; see [`crate::OpenError::is_damage`].
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Identity(error) => error.is_damage(),
+            Self::Credentials(error) => matches!(
+                error,
+                credentials::Error::Damaged | credentials::Error::OtherMember
+            ),
+            _ => false,
+        }
+    }
+}
+
 impl From<Error> for io::Error {
     fn from(error: Error) -> Self {
         match error {

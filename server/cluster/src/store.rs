@@ -10,8 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use eider_base::clock;
 use eider_config::{Cluster, Config};
-use eider_storage::{Founded, Members, Run};
+use eider_storage::{Founded, Members, Ownership as _, Run};
 use futures_util::future::join_all;
 use raft_store::clock::SystemClock;
 use raft_store::discovery::{self, Discovery, DiscoveryError};
@@ -46,6 +47,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a member that has not joined yet reads the addresses of the others.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+/// A member that serves uses the database at least this often.
+const ACTIVE_TIME: Duration = Duration::from_secs(5);
 
 /// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -94,6 +97,32 @@ pub enum Error {
          member when restarted"
     )]
     Removed(String),
+    /// The store was damaged, and is not needed, because the other members have a majority.
+    #[error(
+        "its cluster state was damaged ({why}), and it will join as a new member when restarted. You can delete {aside}, \
+         which has the old state. Without cluster.auto_recover, also run `eider cluster remove` with its old id"
+    )]
+    SetAside { why: String, aside: String },
+    /// The store is damaged, and no other member is serving.
+    #[error(
+        "this member's cluster state is damaged ({why}), and no other member is serving. Start the other members first. If they \
+         cannot form a majority, move {directory} out of the way, and run `eider cluster recover` on a member that is intact, \
+         or else on this one"
+    )]
+    Damaged { why: String, directory: String },
+}
+
+impl Error {
+    /// What is damaged, if the store's files are.
+    fn damage(&self) -> Option<String> {
+        match self {
+            Error::Port(error) if error.is_damage() => Some(error.to_string()),
+            Error::Store(raft_store::Error::Open(error)) if error.is_damage() => {
+                Some(error.to_string())
+            }
+            _ => None,
+        }
+    }
 }
 
 /// A member whose run is registered in the Raft store and in the database.
@@ -185,7 +214,11 @@ pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Erro
     let runtime = BackgroundRuntime(Some(runtime));
     let opening = open_store(config.clone(), members.clone());
     let opened = runtime.spawn(opening).await;
-    let (local, fatal, address) = opened.map_err(|e| std::io::Error::other(e.to_string()))??;
+    let opened = opened.map_err(|e| std::io::Error::other(e.to_string()))?;
+    if let Some(why) = opened.as_ref().err().and_then(Error::damage) {
+        return Err(damaged(config, &members, why).await?);
+    }
+    let (local, fatal, address) = opened?;
     let (store, member) = (local.store.clone(), local.member());
     runtime.spawn(announce(members.clone(), store.clone(), member, address));
     Ok(Opened {
@@ -297,6 +330,24 @@ fn other_cluster(config: &Config, other: ClusterId) -> Error {
 /// A removed member's id is never accepted again, so the next start needs an empty directory.
 fn removed(config: &Config, member: MemberId) -> std::io::Result<Error> {
     set_aside(config, member).map(Error::Removed)
+}
+
+/// Sets a damaged store aside if other members are serving. They can only do so with a majority, which has all that it had.
+async fn damaged(config: &Config, members: &Members, why: String) -> Result<Error, Error> {
+    let files = directory(&config.data_directory);
+    let is_served = match members.founding().await? {
+        Some((cluster, _)) => members.is_active(cluster, ACTIVE_TIME).await?,
+        None => false,
+    };
+    if !is_served {
+        let directory = files.display().to_string();
+        return Ok(Error::Damaged { why, directory });
+    }
+
+    let aside = files.with_file_name(format!("{DIRECTORY}-damaged-{}", clock::timestamp().0));
+    std::fs::rename(&files, &aside)?;
+    let aside = aside.display().to_string();
+    Ok(Error::SetAside { why, aside })
 }
 
 /// Moves the store's directory away, and returns its new path. The process must exit afterwards.

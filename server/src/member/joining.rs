@@ -20,8 +20,11 @@ pub(super) async fn join(setup: &Setup) -> Result<Option<(Arc<Members>, Joined)>
         let members = database::members(&setup.reloader, lifecycle).await?;
         lifecycle.begin("looking for the cluster".to_owned());
         let joined = open_and_join(setup, &members).await;
-        if let Err(Error::Cluster(removed @ eider_cluster::Error::Removed(_))) = &joined {
-            tracing::warn!("this member is exiting: {removed}");
+        if let Err(Error::Cluster(
+            reason @ (eider_cluster::Error::Removed(_) | eider_cluster::Error::SetAside { .. }),
+        )) = &joined
+        {
+            tracing::warn!("this member is exiting: {reason}");
             std::process::exit(EXIT_FENCED);
         }
         let joined = joined?;
