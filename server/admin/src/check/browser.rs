@@ -1,6 +1,6 @@
 //! An HTTPS client that sends requests as a script on a web page would, for the checks of web clients and uploads.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use axum::http::{HeaderMap, Method, Request, StatusCode, Uri, header};
@@ -128,7 +128,12 @@ impl Browser<'_> {
         port: u16,
         request: Request<String>,
     ) -> Result<Answer, String> {
-        let addresses = self.dns.addresses(host).await?;
+        // In a URL, an IPv6 address is in brackets.
+        let host = host.trim_matches(['[', ']']);
+        let addresses = match host.parse::<IpAddr>() {
+            Ok(address) => vec![address],
+            Err(_) => self.dns.addresses(host).await?,
+        };
         if addresses.is_empty() {
             return Err(format!("{host} has no A or AAAA record"));
         }
