@@ -5,7 +5,11 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use rusqlite::OptionalExtension as _;
+
 use crate::Error;
+use crate::sqlite::error;
+use crate::sqlite::maintenance::open_to_read;
 
 /// Refuses a backup that is shorter than its SQLite header says. SQLite itself would read the end of a partial page as zeros.
 pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
@@ -33,6 +37,17 @@ pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// Reads one server-wide value from a backup, without restoring it.
+///
+/// # Errors
+/// If the file is not a backup, or cannot be read.
+pub fn backup_meta(backup: &Path, key: &str) -> Result<Option<Vec<u8>>, Error> {
+    let connection = open_to_read(backup)?;
+    let sql = "SELECT value FROM meta WHERE key = ?1";
+    let found = connection.query_row(sql, [key], |row| row.get::<_, Vec<u8>>(0));
+    found.optional().map_err(error)
 }
 
 /// Opens a file that has just been written, so that reads return what the disk has, and not the operating system's cache.

@@ -36,6 +36,7 @@ mod hooks;
 mod idempotency;
 mod imports;
 mod invitations;
+mod location;
 mod maintenance;
 mod metric_history;
 mod missing_keys;
@@ -89,7 +90,7 @@ pub use archive::{
     Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
 };
 pub use audit::{Audit, AuditEntry};
-pub use backup_file::{BackupFile, open_uncached};
+pub use backup_file::{BackupFile, backup_meta, open_uncached};
 pub use captchas::Captchas;
 pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
@@ -106,6 +107,7 @@ pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{
     InvitationKind, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
+pub use location::Location;
 pub use maintenance::{
     Description, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState, Progress, TableCount,
 };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Error, Timestamp};
+use crate::{AccountId, Error, Location, Timestamp};
 
 /// The maximum number of steps in one transaction of a sweep. Each step deletes a batch of a removed account's or room's archive,
 /// and a last one deletes the record of the removal, so a small archive takes two.
@@ -134,6 +134,9 @@ pub trait Maintenance {
 
     /// Deletes a value, and returns whether it existed.
     async fn meta_remove(&self, key: &str) -> Result<bool, Error>;
+
+    /// Where this database is, which tells it from its copies.
+    async fn location(&self) -> Result<Location, Error>;
 
     /// One write-free round trip, in microseconds.
     ///

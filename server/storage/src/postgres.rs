@@ -27,6 +27,7 @@ mod ids;
 mod imports;
 mod invitations;
 mod latency;
+pub(crate) mod location;
 mod lock;
 mod maintenance;
 pub(crate) mod members;

@@ -19,8 +19,8 @@ use super::{Postgres, compaction, get, lock, members, migrate, partitions, scala
 use crate::damage::{self, check_all_read};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState,
-    Progress, TableCount, Timestamp,
+    AccountId, Description, Error, Finding, Location, Maintenance, MaintenanceLock, Obstacle,
+    PoolState, Progress, TableCount, Timestamp,
 };
 
 /// Rows deleted in one transaction of a sweep.
@@ -92,6 +92,11 @@ impl Maintenance for Postgres {
     async fn meta_remove(&self, key: &str) -> Result<bool, Error> {
         let statement = sqlx::query("DELETE FROM meta WHERE key = $1 RETURNING 1").bind(key);
         Ok(!self.write(statement).await?.is_empty())
+    }
+
+    async fn location(&self) -> Result<Location, Error> {
+        let mut pooled = self.login.acquire().await?;
+        super::location::read(&mut pooled).await
     }
 
     async fn ping(&self) -> Result<u64, Error> {

@@ -16,8 +16,8 @@ use crate::damage;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, Obstacle, PoolState,
-    Progress, TableCount, Timestamp,
+    AccountId, Description, Error, Finding, Location, Maintenance, MaintenanceLock, Obstacle,
+    PoolState, Progress, TableCount, Timestamp,
 };
 
 /// The number of pages that an online backup copies in one step.
@@ -74,6 +74,11 @@ impl Maintenance for Sqlite {
     async fn meta_remove(&self, key: &str) -> Result<bool, Error> {
         let (key, sql) = (key.to_owned(), "DELETE FROM meta WHERE key = ?1");
         self.write(move |c| Ok(execute(c, sql, [key])? > 0)).await
+    }
+
+    async fn location(&self) -> Result<Location, Error> {
+        let path = self.config.path.clone();
+        self.read(move |_| Ok(Location::of_sqlite(&path))).await
     }
 
     async fn ping(&self) -> Result<u64, Error> {

@@ -1,6 +1,9 @@
-//! Keeps the servers of a copy of the main database from changing an archive database while the original is in use.
+//! Keeps the servers of a copy of the main database from changing an archive database.
 //!
-//! A copy and a restore have the same content, and differ only in whether the original still has servers. These keep renewing a
+//! The single row of `archive_holder` has the [`Location`] of the main database. Servers with another one are refused until the
+//! operator adopts the archive database.
+//!
+//! A physical clone has the same location as a restore, and differs only in that the original still has servers. These renew a
 //! *claim* in each archive database: the single row of `archive_claim`, with a `holder` and the time `renewed_at`. The holder is
 //! a *key* that identifies the running main database, so all members of a cluster share one claim.
 //!
@@ -8,13 +11,14 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
 use super::ArchiveDatabases;
-use super::database::{Database, is_read_only, unusable};
-use crate::Error;
+use super::database::{Database, has_tables, identify, is_read_only, reason, unusable};
 use crate::postgres::pool::PooledConnection;
-use crate::postgres::{NOW_US, get};
+use crate::postgres::{NOW_US, get, location, scalar};
+use crate::{Error, Location};
 
 /// A claim is renewed at this age.
 const RENEWAL_US: i64 = 5_000_000;
@@ -28,7 +32,12 @@ const KEY: &str = "SELECT extract(epoch FROM pg_postmaster_start_time())::text |
                    WHERE datname = current_database()";
 
 pub(super) const CLAIMED: &str = "servers with another main database have claimed it, so this server changes nothing in it. If \
-     this main database replaces the other one, stop those servers, and restart this one";
+     this main database replaces the other one, stop those servers, and run `eider storage adopt`";
+
+/// Older versions ignore this table. The location is empty until a server of this version has had the claim.
+const HOLDER_TABLE: &str = "CREATE TABLE IF NOT EXISTS archive_holder (
+                            id boolean PRIMARY KEY DEFAULT true CHECK (id), location text NOT NULL DEFAULT '');
+                            INSERT INTO archive_holder DEFAULT VALUES ON CONFLICT DO NOTHING";
 
 /// This process's record of the claim on one archive database.
 #[derive(Default, Clone)]
@@ -36,6 +45,9 @@ pub(super) struct Claim {
     /// The key with which this process last held the claim. When a restart or failover of the main database changes the key, the
     /// process may replace this one with the new one, without waiting for the claim to expire.
     key: Option<String>,
+    /// The location with which this process last renewed the claim. It follows its main database to a new one, as after
+    /// `pg_upgrade`.
+    location: Option<Location>,
     /// The claim's `renewed_at` when this process was last refused. If it differs at the next refusal, the holder is alive.
     refused_by_claim_at: Option<i64>,
     /// Whether this process has never held the claim, and has seen other servers renew it. It then does not take the claim over
@@ -77,8 +89,7 @@ impl ArchiveDatabases {
         if is_read_only(archive).await? || !extend_tables(archive).await? {
             return Ok(true);
         }
-        let row = self.login.acquire().await?.one(sqlx::query(KEY)).await?;
-        let key: String = get(&row, 0)?;
+        let key = self.claim_key().await?;
         let sql = format!(
             "SELECT renewed_at, holder = $1 AND abs({NOW_US} - renewed_at) < {RENEWAL_US} FROM archive_claim"
         );
@@ -88,10 +99,19 @@ impl ArchiveDatabases {
         let renewed_at: i64 = get(&row, 0)?;
         // True if the claim has our key and is not yet due for renewal. Nothing is written then.
         let mut is_held: bool = get(&row, 1)?;
+        let own_claim = database.claim.lock().clone();
+        let mut held_as = own_claim.location.clone();
         if !is_held {
+            let here = self.main_location().await?;
+            let recorded = recorded_holder(archive).await?;
+            let is_foreign =
+                |holder: &Location| !here.matches(holder) && held_as.as_ref() != Some(holder);
+            if recorded.as_ref().is_some_and(is_foreign) {
+                return Ok(false);
+            }
+
             // Write the claim if it has our current key (`$1`) or our previous one (`$2`), or if it has expired and we have seen
             // no rival (`$3`). With `abs`, a claim also expires if its time is far in the future, as after a clock change.
-            let own_claim = database.claim.lock().clone();
             let sql = format!(
                 "UPDATE archive_claim SET holder = $1, renewed_at = {NOW_US}
                  WHERE holder IN ($1, $2) OR (NOT $3 AND abs({NOW_US} - renewed_at) > {EXPIRY_US})"
@@ -101,11 +121,16 @@ impl ArchiveDatabases {
                 .bind(own_claim.key)
                 .bind(own_claim.has_rival);
             is_held = archive.write_counted(renew).await? > 0;
+            if is_held && recorded.as_ref() != Some(&here) {
+                record_holder(archive, &here).await?;
+            }
+            held_as = Some(here);
         }
         let mut claim = database.claim.lock();
         if is_held {
             *claim = Claim {
                 key: Some(key),
+                location: held_as,
                 ..Claim::default()
             };
         } else {
@@ -113,6 +138,50 @@ impl ArchiveDatabases {
             claim.has_rival |= claim.key.is_none() && earlier.is_some_and(|at| at != renewed_at);
         }
         Ok(is_held)
+    }
+
+    async fn claim_key(&self) -> Result<String, Error> {
+        let row = self.login.acquire().await?.one(sqlx::query(KEY)).await?;
+        get(&row, 0)
+    }
+
+    async fn main_location(&self) -> Result<Location, Error> {
+        let mut main = self.login.acquire().await?;
+        location::read(&mut main).await
+    }
+
+    /// Makes this main database the holder of its archive databases, and returns their names. It fails at one that belongs to
+    /// another installation.
+    pub fn adopt(&self) -> BoxFuture<'_, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            let mut adopted = Vec::new();
+            for registration in self.registrations().await? {
+                let Ok(database) = self.named(&registration.name) else {
+                    continue;
+                };
+                let mut archive = database.mover.acquire().await?;
+                if !has_tables(&mut archive).await? {
+                    continue;
+                }
+                identify(&mut archive, &registration.id)
+                    .await
+                    .map_err(|error| unusable(&database.name, &reason(error)))?;
+                extend_tables(&mut archive).await?;
+
+                let here = self.main_location().await?;
+                record_holder(&mut archive, &here).await?;
+                let key = self.claim_key().await?;
+                let sql = format!("UPDATE archive_claim SET holder = $1, renewed_at = {NOW_US}");
+                let take = sqlx::query(AssertSqlSafe(sql)).bind(key.clone());
+                archive.write_counted(take).await?;
+                *database.claim.lock() = Claim {
+                    key: Some(key),
+                    ..Claim::default()
+                };
+                adopted.push(registration.name);
+            }
+            Ok(adopted)
+        })
     }
 
     /// Lets the claim expire at shutdown, so that the servers of a restored main database need not wait. A cluster keeps its
@@ -136,18 +205,33 @@ impl ArchiveDatabases {
     }
 }
 
-/// Applies `additions.sql`, which creates `archive_claim` among other things, if the database lacks that table. Returns false if
-/// the database has no tables at all yet.
+async fn recorded_holder(archive: &mut PooledConnection) -> Result<Option<Location>, Error> {
+    let select = sqlx::query("SELECT location FROM archive_holder WHERE location <> ''");
+    Ok(scalar::<String>(archive.optional(select).await?)?.map(Location))
+}
+
+async fn record_holder(archive: &mut PooledConnection, holder: &Location) -> Result<(), Error> {
+    let update = sqlx::query("UPDATE archive_holder SET location = $1").bind(holder.0.clone());
+    archive.write_counted(update).await.map(drop)
+}
+
+/// Creates `archive_holder`, and applies `additions.sql`, which creates `archive_claim` among other things, if the database lacks
+/// those tables. Returns false if the database has no tables at all yet.
 async fn extend_tables(archive: &mut PooledConnection) -> Result<bool, Error> {
     let sql =
-        "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive_claim') IS NULL";
+        "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive_claim') IS NULL,
+               to_regclass('archive_holder') IS NULL";
     let row = archive.one(sqlx::query(sql)).await?;
-    let has_tables: bool = get(&row, 0)?;
-    if has_tables && get::<bool>(&row, 1)? {
-        archive.begin().await?;
-        let additions = include_str!("additions.sql").to_owned();
-        let added = archive.script(AssertSqlSafe(additions)).await;
-        archive.end(added).await?;
+    if !get::<bool>(&row, 0)? {
+        return Ok(false);
     }
-    Ok(has_tables)
+
+    for (column, script) in [(1, include_str!("additions.sql")), (2, HOLDER_TABLE)] {
+        if get::<bool>(&row, column)? {
+            archive.begin().await?;
+            let added = archive.script(AssertSqlSafe(script.to_owned())).await;
+            archive.end(added).await?;
+        }
+    }
+    Ok(true)
 }

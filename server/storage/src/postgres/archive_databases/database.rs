@@ -122,7 +122,7 @@ pub(super) async fn is_read_only(archive: &mut PooledConnection) -> Result<bool,
 }
 
 /// Whether an archive database's tables have been created. Fails if the connection leads to a main database instead.
-async fn has_tables(pooled: &mut PooledConnection) -> Result<bool, Error> {
+pub(super) async fn has_tables(pooled: &mut PooledConnection) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive') IS NOT NULL";
     let row = pooled.one(sqlx::query(sql)).await?;

@@ -181,6 +181,8 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_use() {
     let mut world = World::start(None).await;
+    // Without a recorded location, the copy is like a physical clone, and only the claim keeps it out.
+    world.run_on_archives("DELETE FROM archive_holder").await;
     let stored = world.stored_rows().await;
     let copy = world.open_copy(MAIN).await;
     // This gives the copy's mover rows to delete, which the original still needs.
@@ -235,11 +237,42 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     assert_eq!(world.databases().check().await.unwrap()[0].problem, None);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_in_another_location_deletes_only_after_an_adoption_even_if_the_original_is_stopped()
+{
+    let mut world = World::start(None).await;
+    let stored = world.stored_rows().await;
+    world.storage.close().await;
+    let copy = world.open_copy(MAIN).await;
+    let erased = world.model.archives[1].clone();
+    copy.account_remove(erased.id, &[]).await.unwrap();
+    while copy.sweep(Timestamp(0)).await.unwrap() > 0 {}
+    let databases = copy.archive_databases().unwrap();
+    let erasure = databases.erase(&erased.address, ErasedRooms::None);
+    erasure.await.unwrap();
+
+    let mut mover = ArchiveMover::new(databases);
+    let step = mover.step(Timestamp(0), GRACE).await.unwrap();
+    assert!(matches!(step.failure, Some(Error::Unavailable(why)) if why.contains("storage adopt")));
+    assert_eq!(world.stored_rows().await, stored);
+
+    assert_eq!(databases.adopt().await.unwrap(), ["a", "b"]);
+    while mover.step(Timestamp(0), GRACE).await.unwrap().more {}
+    assert_ne!(world.stored_rows().await, stored);
+
+    // The original is now the one that is refused, also after the copy has released its claim.
+    copy.close().await;
+    world.open().await;
+    let problem = world.databases().check().await.unwrap().remove(0).problem;
+    assert!(problem.unwrap().contains("storage adopt"));
+}
+
 /// A single server releases its claim when it stops. The members of a cluster share one claim, so a member must not release it: a
 /// copy of the main database could take it before the others renew it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_stops_leaves_the_claim_to_the_others() {
     let world = World::start(None).await;
+    world.run_on_archives("DELETE FROM archive_holder").await;
     world.storage.close().await;
     let copy = world.open_copy(MAIN).await;
     let mut members = Vec::new();

@@ -156,6 +156,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("meta_get", "internal"),
     ("meta_init", "internal"),
     ("meta_set", "internal"),
+    ("location", "internal"),
     ("ping", "internal"),
     ("obstacle", "internal"),
     ("describe", "internal"),
