@@ -201,6 +201,7 @@ async fn build_member(
 ) -> Result<(Arc<Member>, Arc<StreamParts>, Vec<listener::Bound>), Error> {
     let config = setup.reloader.current();
     let storage = server::database::open_for(&setup.reloader, joined.run).await?;
+    eider_admin::directory_owner::record(storage.as_ref(), &config).await?;
     local_ca::share(storage.as_ref(), &config, clock::now()).await?;
     server::follow_hosts(&setup, &storage).await?;
     let (tls, policy) = server::follow(&setup.reloader)?;

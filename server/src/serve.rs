@@ -3,6 +3,7 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use eider_admin::directory_owner;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_admin::runtime::log;
 use eider_base::lifecycle;
@@ -29,7 +30,8 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     if !global.sources().locate_data() && std::path::Path::new("eider.toml").is_file() {
         tracing::warn!(target: LOG_TARGET, "ignoring ./eider.toml; to use that file, add: --config ./eider.toml");
     }
-    if config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists() {
+    let is_missing = config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists();
+    if is_missing && !directory_owner::is_recorded(&config) {
         tracing::info!(
             target: LOG_TARGET,
             "creating a new database at {}",
@@ -63,7 +65,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         return Err(failed(&format!("cannot restart: {error}")));
     }
     let kind = |e: &server::Error| match e {
-        server::Error::Storage(_) => FailureKind::Database,
+        server::Error::Storage(_) | server::Error::Owner(_) => FailureKind::Database,
         _ => FailureKind::Failed,
     };
     result.map_err(|e| {

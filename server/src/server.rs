@@ -31,7 +31,7 @@ use eider_admin::operations::components;
 use eider_admin::runtime::log::LogControl;
 use eider_admin::runtime::reload::Reloader;
 use eider_admin::runtime::{health, maintenance};
-use eider_admin::{erasure, socket};
+use eider_admin::{directory_owner, erasure, socket};
 use eider_base::lifecycle::{DataDirectory, Lifecycle, Readiness};
 use eider_base::metrics::Metrics;
 use eider_base::trace::Tracer;
@@ -146,6 +146,7 @@ async fn begin(start: Start) -> Result<Setup, Error> {
     let reloader = Arc::new(Reloader::new(start.sources, config.clone(), log.clone()));
     watch_signals(&lifecycle, &reloader)?;
     let directory = lock_directory(&config.data_directory)?;
+    directory_owner::require_database(&config).await?;
     let metrics = Arc::new(Metrics::new());
     let (commands, answers) = watch::channel(Answers::Nothing);
     tasks::spawn(alerts::run(
@@ -182,6 +183,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let Some(storage) = database::open(reloader, lifecycle).await? else {
         return Ok(());
     };
+    directory_owner::record(&*storage, &reloader.current()).await?;
     follow_hosts(&setup, &storage).await?;
     let (tls, policy) = follow(reloader)?;
     watch_certificates(reloader, &tls, lifecycle);
@@ -423,6 +425,7 @@ pub(crate) fn start_maintenance(
             storage.clone(),
             files.clone(),
             reloader.watch(),
+            core.parts.metrics.clone(),
             stop.clone(),
         ));
     }

@@ -199,6 +199,7 @@ async fn backups_leave_room_for_messages_and_use_their_target() -> Result<()> {
     let disk = Disk::mount(&server)?;
     server.run()?;
     disk.await_reserve().await?;
+    eider(&server, "user add anna@localhost").await?;
     let mut zeros = io::repeat(0).take(disk.free_bytes()? - KEPT_BYTES / 2);
     io::copy(&mut zeros, &mut File::create(disk.data.join("filler"))?)?;
 

@@ -5,6 +5,7 @@ pub(crate) mod bench;
 mod bucket;
 mod check;
 mod commands;
+mod holders;
 
 use std::time::{Duration, Instant};
 

@@ -28,6 +28,7 @@ mod same_config;
 pub(crate) mod services;
 mod sources;
 mod spam;
+mod stores;
 pub(crate) mod system;
 mod tokens;
 pub(crate) mod uploads;
@@ -51,6 +52,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         services::KINDS,
         web::KINDS,
         uploads::KINDS,
+        stores::KINDS,
         calls::KINDS,
         file_proxy::KINDS,
         push::KINDS,

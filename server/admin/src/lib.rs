@@ -14,6 +14,7 @@ pub mod check;
 pub mod cluster_recovery;
 pub mod commands;
 pub mod console_links;
+pub mod directory_owner;
 pub mod erasure;
 pub mod grant;
 pub mod groups;

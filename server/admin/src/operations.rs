@@ -105,6 +105,7 @@ pub mod server;
 pub mod sessions;
 pub mod sources;
 pub mod spreadsheets;
+pub mod stores;
 pub mod strangers;
 #[cfg(test)]
 mod tests;
@@ -171,6 +172,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         sources::OPERATIONS,
         rebind::OPERATIONS,
         spreadsheets::OPERATIONS,
+        stores::OPERATIONS,
         strangers::OPERATIONS,
         tokens::OPERATIONS,
         transfers::OPERATIONS,

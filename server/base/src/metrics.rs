@@ -346,6 +346,8 @@ metrics! {
     pub database_overloaded: MemberLevel = family(&[]) => Max,
     /// 1 if the bucket or directory for uploads responds and holds this database's files, otherwise 0.
     pub upload_store_up: Sampled = sampled(&[]) => Min,
+    /// 1 if this database holds the upload store, and 0 if its deletions wait for an adoption. Only the keeper reports this.
+    pub upload_store_held: Sampled = sampled(&[]) => Min,
     /// 1 for each API token that is in the last tenth of its lifetime, or its last 14 days if that is less.
     pub token_expiring: Sampled = sampled(&["token"]) => Max,
     /// 1 if an archive database responds and has all messages that were moved to it, otherwise 0.

@@ -2,16 +2,22 @@
 
 use clap::Subcommand;
 use eider_admin::operations::alerts::{AlertList, LimitList};
+use eider_admin::operations::integrity::BackupReport;
 use eider_admin::protocol::Failure;
 
 use crate::request::ask;
 use crate::{Global, output};
 
-/// List the current alerts
+/// List the current alerts, or report a failed backup
 #[derive(Debug, Subcommand)]
 pub enum Alert {
     /// List the alerts that have begun and not ended, with what to do about them
     List,
+    /// Raise the alert backup-failed, if a backup script fails after its `eider backup --keep`
+    BackupFailed {
+        /// The reason, for the server's log
+        reason: String,
+    },
 }
 
 /// Show how much of each limit is in use
@@ -29,7 +35,20 @@ pub enum Limit {
 ///
 /// # Errors
 /// If the server is not running.
-pub async fn run(global: &Global, Alert::List: Alert) -> Result<(), Failure> {
+pub async fn run(global: &Global, command: Alert) -> Result<(), Failure> {
+    match command {
+        Alert::List => list(global).await,
+        Alert::BackupFailed { reason } => {
+            let report = BackupReport {
+                problem: Some(reason),
+                directory: None,
+            };
+            ask(global, report).await
+        }
+    }
+}
+
+async fn list(global: &Global) -> Result<(), Failure> {
     let alerts = ask(global, AlertList {}).await?;
     if global.json {
         alerts.iter().for_each(output::json);

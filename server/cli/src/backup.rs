@@ -2,8 +2,8 @@
 //! running. `restore.rs` reads it.
 //!
 //! The operation `BackupWrite` writes and verifies the database's backup. It runs in the server if that is running, and can only
-//! write to a path that the server sees. For a plain backup, that path is the target. With `-`, `--uploads` or `--keep`, it is a
-//! temporary file, which this process then copies to the target.
+//! write to a path that the server sees. For a plain backup, that path is the target. With `-` or `--uploads`, or with
+//! `--keep` if the server does not see the target, it is a temporary file, which this process then copies to the target.
 
 pub(crate) mod archive;
 mod keep;
@@ -21,18 +21,19 @@ use std::time::Duration;
 use clap::Args;
 use eider_admin::commands::{new_file, running};
 use eider_admin::operations::Request;
+use eider_admin::operations::integrity::{BackupPrepare, directory_id};
 use eider_admin::operations::server::{BackupWrite, ServerStatus};
 use eider_admin::protocol::{Failure, FailureKind, Reply, Table, Tables, parse_reply};
 use eider_admin::socket::ControlClient;
 use eider_config::{Config, Engine, UploadPlace};
 use eider_storage::PERMILLE;
-use eider_storage::disk::ClaimingFile;
+use eider_storage::disk::{self, ClaimingFile};
 use eider_uploads::store::{BlobStore as _, Folder, new_id};
 use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::progress_bar::ProgressBar;
-use crate::request::ask_with;
+use crate::request::{ask, ask_with};
 use crate::{Global, output};
 
 /// The file name that stands for standard output or input.
@@ -51,29 +52,34 @@ pub struct Backup {
     /// Include the uploaded files of the local directory; the backup is then a tar archive
     #[arg(long)]
     uploads: bool,
-    /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N
+    /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N of this
+    /// database
     #[arg(long, value_name = "N")]
     keep: Option<NonZeroUsize>,
-    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the data directory, or the
-    /// target's if that has no room]
+    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the target's directory if the
+    /// server can write there, or else the data directory]
     #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
 }
 
 /// Writes the backup and prints its row counts, which were read back from it. With `--keep`, then deletes the oldest backups.
 pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
-    let is_scheduled = backup.keep.is_some();
-    let outcome = back_up(global, backup).await;
-    if is_scheduled {
-        keep::report(global, &outcome).await;
+    let data_directory = global.sources().data_directory();
+    let _borrowed = data_directory.as_deref().and_then(disk::borrow);
+    let outcome = back_up(global, &backup).await;
+    if backup.keep.is_some() {
+        keep::report(global, &backup.file, &outcome).await;
+    }
+    if backup.uploads && outcome.is_ok() {
+        crate::upload::warn_of_missing_files(global).await;
     }
     outcome
 }
 
-async fn back_up(global: &Global, backup: Backup) -> Result<(), Failure> {
+async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
     let name = rotation::new_name();
     let target = match backup.keep {
-        None if backup.file == Path::new(STDIO_PATH) => return to_stdout(global, &backup).await,
+        None if backup.file == Path::new(STDIO_PATH) => return to_stdout(global, backup).await,
         None => new_file(&backup.file)?,
         Some(_) if backup.file.is_dir() => new_file(&backup.file.join(&name))?,
         Some(_) => {
@@ -84,29 +90,57 @@ async fn back_up(global: &Global, backup: Backup) -> Result<(), Failure> {
             return Err(Failure::new(FailureKind::Usage, what));
         }
     };
-    // With --keep, this process writes the file, because the directory may not be mounted in the server's container.
-    let summary = if backup.uploads || backup.keep.is_some() {
-        target::write_file(global, &backup, &target).await?
-    } else {
-        let target = target.clone();
-        Summary::from(write_database(global, target).await?)
+    if !backup.uploads && backup.keep.is_none() {
+        let summary = Summary::from(write_database(global, target.clone()).await?);
+        summary.print(
+            global,
+            &format!("{} {}", target.display(), summary.verdict()),
+        );
+        return Ok(());
+    }
+
+    let directory = target.parent().unwrap_or(&target);
+    let prepare = BackupPrepare {
+        directory: directory.to_string_lossy().into_owned(),
     };
+    // A server of an older version does not know this request. After any other failure, the backup reports its own.
+    let conditions = ask(global, prepare).await.ok();
+    let seen = conditions
+        .as_ref()
+        .and_then(|known| known.directory_id.clone());
+    let is_reachable = seen.is_some() && seen == directory_id(directory);
+    let begin = |keep: NonZeroUsize| {
+        keep::Schedule::begin(directory, &name, keep.get(), conditions.as_ref())
+    };
+    let mut schedule = backup.keep.map(begin).transpose()?;
+
+    let summary = target::write_file(global, backup, &target, is_reachable).await?;
     if let Some(hash) = &summary.database_hash {
         tokio::task::block_in_place(|| read_back::check(&target, backup.uploads, hash))?;
     }
-    let target = match backup.keep {
-        Some(_) => keep::mark_if_doubtful(&backup.file, &name, &summary.tables)?,
-        None => target,
+    let written = match &mut schedule {
+        Some(schedule) => schedule.mark_if_doubtful(&summary.tables)?,
+        None => target.clone(),
     };
-    let done = format!("{} {}", target.display(), summary.verdict());
-    summary.print(global, &done);
-    match backup.keep {
-        Some(keep) => keep::prune(&backup.file, &name, keep.get(), &summary.tables),
-        None => Ok(()),
-    }
+    summary.print(
+        global,
+        &format!("{} {}", written.display(), summary.verdict()),
+    );
+    schedule.map_or(Ok(()), keep::Schedule::finish)
 }
 
 async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
+    let summary = write(global, backup, stdout(global)?).await?;
+    output::note(format_args!(
+        "eider: backup {}: {}",
+        summary.verdict(),
+        summary.totals()
+    ));
+    Ok(())
+}
+
+/// Standard output, if it can take a backup.
+pub(crate) fn stdout(global: &Global) -> Result<File, Failure> {
     let usage = |what, hint| Err(Failure::new(FailureKind::Usage, what).hint(hint));
     if global.json {
         let what = "standard output cannot take both the backup and JSON";
@@ -121,14 +155,8 @@ async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
         );
     }
     let stdout = io::stdout().as_fd().try_clone_to_owned();
-    let stdout = stdout.map_err(|e| cannot_write(&backup.file, &e))?;
-    let summary = write(global, backup, stdout.into()).await?;
-    output::note(format_args!(
-        "eider: backup {}: {}",
-        summary.verdict(),
-        summary.totals()
-    ));
-    Ok(())
+    let stdout = stdout.map_err(|e| cannot_write(Path::new(STDIO_PATH), &e))?;
+    Ok(File::from(stdout))
 }
 
 /// Backs up the database to a temporary file, and copies that file to `to`. With `--uploads`, adds the uploaded files.
@@ -151,8 +179,7 @@ async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Fa
         let what = format!("--temp-dir: {} is not a directory", directory.display());
         return Err(Failure::new(FailureKind::Usage, what));
     }
-    remove_leftovers(directory, |name| name.starts_with(TEMPORARY_PREFIX));
-    let temporary = new_file(&directory.join(format!("{TEMPORARY_PREFIX}{}", new_id())))?;
+    let temporary = temporary_file(directory)?;
     let target = temporary.clone();
     let tables = write_database(global, target).await?;
     let hash = || read_back::hash_of(&mut File::open(&temporary)?);
@@ -181,6 +208,12 @@ async fn write(global: &Global, backup: &Backup, to: File) -> Result<Summary, Fa
         uploads,
         database_hash,
     })
+}
+
+/// A new path for a temporary backup. Deletes the leftovers of earlier ones.
+pub(crate) fn temporary_file(directory: &Path) -> Result<PathBuf, Failure> {
+    remove_leftovers(directory, |name| name.starts_with(TEMPORARY_PREFIX));
+    new_file(&directory.join(format!("{TEMPORARY_PREFIX}{}", new_id())))
 }
 
 async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Failure> {
@@ -239,7 +272,7 @@ fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
     }
 }
 
-fn cannot_write(target: &Path, error: &io::Error) -> Failure {
+pub(crate) fn cannot_write(target: &Path, error: &io::Error) -> Failure {
     let what = format!("cannot write the backup to {}: {error}", target.display());
     Failure {
         is_disk_full: error.kind() == io::ErrorKind::StorageFull,
@@ -265,9 +298,12 @@ pub fn with_not_empty_hint(error: eider_storage::Error, config: &Config) -> Fail
     }
     let file = config.sqlite_file();
     failure.hint(match config.storage.engine {
-        Engine::Sqlite => format!("move the existing database away: mv {0} {0}.old (also {0}-wal and {0}-shm)", file.display()),
+        Engine::Sqlite => format!(
+            "move the existing database away: mv {0} {0}.old (also {0}-wal and {0}-shm); `eider restore --replace` does that",
+            file.display()
+        ),
         Engine::Postgres => {
-            "create an empty database with `sudo -u postgres createdb -O ROLE -E UTF8 -T template0 NAME`, \
+            "create an empty database with `sudo -u postgres createdb -O ROLE -E UTF8 --locale=C -T template0 NAME`, \
              where ROLE is the user in storage.dsn, then put NAME into storage.dsn"
                 .to_owned()
         }
@@ -325,7 +361,7 @@ impl Summary {
         }
     }
 
-    fn totals(&self) -> String {
+    pub(crate) fn totals(&self) -> String {
         let rows = self.tables.rows;
         match self.uploads {
             Some(files) => format!("{rows} rows; also copied {files} uploaded files"),

@@ -38,6 +38,7 @@ mod progress_bar;
 mod pubsub;
 mod push;
 mod remote;
+mod replace;
 mod report;
 mod request;
 mod restore;

@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_admin::cluster_recovery;
 use eider_admin::commands::{Commands, ConfigSource, not_running};
-use eider_admin::operations::integrity::BackupReport;
+use eider_admin::operations::integrity::{BackupPrepare, BackupReport};
 use eider_admin::operations::server::BackupWrite;
 use eider_admin::operations::server::{Reload, ServerStatus};
 use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
 use eider_admin::operations::{Caller, Needs, Operation, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply, parse_reply};
 use eider_admin::socket::ControlClient;
+use eider_admin::{cluster_recovery, directory_owner};
 use eider_base::lifecycle::DataDirectory;
 use eider_config::control_socket;
 use futures_util::future::LocalBoxFuture;
@@ -130,8 +130,10 @@ fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
         Ok(config) => return Ok(config.control_socket()),
         Err(failure) => failure,
     };
-    let is_routine =
-        request.is::<ServerStatus>() || request.is::<BackupWrite>() || request.is::<BackupReport>();
+    let is_routine = request.is::<ServerStatus>()
+        || request.is::<BackupWrite>()
+        || request.is::<BackupPrepare>()
+        || request.is::<BackupReport>();
     let directory = served_directory(global).filter(|_| is_routine || request.is::<Reload>());
     if is_routine && directory.is_some() {
         output::warn(format_args!("the configuration is invalid: {failure}"));
@@ -166,15 +168,21 @@ impl Offline {
             // On a full disk, the database cannot even be opened.
             eider_storage::release_disk_reserve(&config.storage_config()).await;
         }
-        match needs {
-            Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
-            _ => require_database(&config).await?,
+        if needs != Needs::NewOrExistingDatabase {
+            require_database(&config).await?;
+        }
+        directory_owner::require_database(&config).await?;
+        if needs == Needs::NewOrExistingDatabase {
+            announce_if_new(&config).await?;
         }
         let directory = lock_data_directory(&config.data_directory).await?;
         if changes {
             cluster_recovery::require_alone(&config).await?;
         }
         let storage = eider_storage::open(&config.storage_config()).await?;
+        if changes {
+            directory_owner::record(&*storage, &config).await?;
+        }
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;
         let config = ConfigSource::Fixed(Arc::new(config));
         let commands = Arc::new(Commands {

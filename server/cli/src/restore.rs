@@ -6,11 +6,14 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
 use clap::Args;
-use eider_admin::erasure;
+use eider_admin::monitoring::alerts;
+use eider_admin::monitoring::backups::BackupState;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
+use eider_admin::{directory_owner, erasure};
 use eider_base::lifecycle::with_extended_timeout;
-use eider_config::{Config, UploadPlace};
-use eider_uploads::store::Folder;
+use eider_config::{Config, Engine, UploadPlace};
+use eider_storage::Storage;
+use eider_uploads::store::{Files, Folder};
 use eider_xmpp::payload::vcard::hex;
 
 use crate::backup::{
@@ -31,6 +34,12 @@ pub struct Restore {
     /// The file erased-accounts from the previous data directory, so that accounts erased since the backup do not come back
     #[arg(long, value_name = "FILE")]
     erased_accounts: Option<PathBuf>,
+    /// The restored database takes the original's place, and may delete uploaded files; leave this out for a test
+    #[arg(long)]
+    adopt: bool,
+    /// With SQLite, first move the existing database into a new directory replaced-TIME beside it
+    #[arg(long)]
+    replace: bool,
 }
 
 /// Fills the configured database, which must be empty, and compares it with the backup. An interrupted restore continues where
@@ -41,9 +50,12 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     require_stopped(&config, "restoring a backup").await?;
     let _directory = lock_data_directory(&config.data_directory).await?;
     let database = config.storage_config();
-    // Check the database first, because unpacking already writes the uploaded files.
-    let checked = with_extended_timeout(eider_storage::check_restorable(&database)).await;
-    checked.map_err(|e| with_not_empty_hint(e, &config))?;
+    let replaces = restore.replace && config.storage.engine == Engine::Sqlite;
+    if !replaces {
+        // Check the database first, because unpacking already writes the uploaded files.
+        let checked = with_extended_timeout(eider_storage::check_restorable(&database)).await;
+        checked.map_err(|e| with_not_empty_hint(e, &config))?;
+    }
     if let Some(file) = &restore.erased_accounts {
         erasure::list::adopt(file, &config.data_directory)
             .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
@@ -51,6 +63,9 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
     let scratch = ScratchDirectory::new(parent, &config);
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
+    if replaces {
+        crate::replace::set_aside(&config)?;
+    }
     announce_if_new(&config).await?;
     let show = progress_bar(global, "Restoring");
     let restored = with_extended_timeout(eider_storage::restore(&file, &database, &show)).await;
@@ -61,7 +76,36 @@ pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
         ..Summary::from(tables)
     };
     summary.print(global, "restored and verified against the backup");
-    keep_erasures(global, &config).await
+
+    let storage = eider_storage::open(&database).await?;
+    let finished = finish(global, &*storage, &config, restore.adopt).await;
+    storage.close().await;
+    finished
+}
+
+/// Brings the restored database up to date with what has happened since its backup.
+async fn finish(
+    global: &Global,
+    storage: &dyn Storage,
+    config: &Config,
+    adopt: bool,
+) -> Result<(), Failure> {
+    keep_erasures(global, storage, config).await?;
+    alerts::forget_saved(storage).await?;
+    BackupState::restart(storage).await?;
+    directory_owner::forget(config)?;
+    directory_owner::record(storage, config).await?;
+
+    // A restored database starts with new, empty archive databases, so only the upload store can be held by another.
+    if adopt
+        && let Some(files) = Files::of(config)
+        && let Err(error) = files.adopt(storage, false).await
+    {
+        output::warn(format_args!(
+            "the upload store is not adopted: {error}; when it works, run `eider storage adopt`"
+        ));
+    }
+    Ok(())
 }
 
 /// The usual hint for corrupt data is about the configured database, and not about a backup.
@@ -87,7 +131,11 @@ fn compressor(head: &[u8]) -> Option<&'static str> {
 }
 
 /// Adds the erasures that are newer than the backup to the database, so that any server that starts on it applies them.
-async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> {
+async fn keep_erasures(
+    global: &Global,
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<(), Failure> {
     let list = config.data_directory.join(erasure::list::FILE);
     if !list.exists() {
         if !global.json {
@@ -98,10 +146,7 @@ async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> 
         }
         return Ok(());
     }
-    let storage = eider_storage::open(&config.storage_config()).await?;
-    let merged = erasure::list::merge(&*storage, &config.data_directory).await;
-    storage.close().await;
-    let newer = merged?;
+    let newer = erasure::list::merge(storage, &config.data_directory).await?;
     if newer > 0 {
         output::warn(format_args!(
             "erasures since this backup: {newer}; the server erases these accounts again when it starts"

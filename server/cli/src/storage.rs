@@ -1,20 +1,29 @@
-//! `eider storage`: verifies, salvages or copies all data, or accepts a restored PostgreSQL server.
+//! `eider storage`: verifies, salvages or copies all data, adopts the stores beside the database, or accepts a restored
+//! PostgreSQL server.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use eider_admin::commands::new_file;
+use eider_admin::directory_owner;
 use eider_admin::operations::integrity::DatabaseVerify;
+use eider_admin::operations::stores::StorageAdopt;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
 use eider_base::lifecycle::with_extended_timeout;
-use eider_config::{Engine, Sources};
+use eider_config::{Config, Engine, Sources};
+use eider_storage::Location;
+use eider_uploads::store::holder;
 
-use crate::backup::{Summary, progress_bar, require_stopped, with_not_empty_hint};
+use crate::backup::{
+    STDIO_PATH, Summary, cannot_write, progress_bar, require_stopped, stdout, temporary_file,
+    with_not_empty_hint,
+};
 use crate::locate::{announce_if_new, require_database};
 use crate::request::{ask, lock_data_directory};
 use crate::{Global, output};
 
-/// Verify or salvage the database, move the data to another one, or accept a restored one
+/// Verify or salvage the database, move the data to another one, or put a restored one into service
 #[derive(Debug, Subcommand)]
 pub enum Storage {
     /// Copy all data into an empty database, for example from SQLite to PostgreSQL
@@ -32,11 +41,20 @@ pub enum Storage {
     Verify,
     /// Write all that can still be read of a damaged SQLite database into a backup
     ///
-    /// The server must be stopped. The output names what is lost. Afterwards, move the damaged file away, and run
-    /// `eider restore` with the backup.
+    /// The server must be stopped. The output names what is lost. Afterwards, run `eider restore --replace` with the backup.
     Salvage {
-        /// The backup to write, which must not exist
+        /// The backup to write, which must not exist, or - for standard output
         file: PathBuf,
+    },
+    /// Let this database delete in the upload store and the archive databases, in place of the one that held them
+    ///
+    /// Run this once after the database was restored or moved to another location, and never on a test server that shares the
+    /// original's stores. The deletions that have waited are then made. The server may be running.
+    Adopt {
+        /// Start again: let this database have a data directory and an upload store that belong to another installation, or
+        /// whose database or marker is lost. No uploaded file is deleted
+        #[arg(long)]
+        new: bool,
     },
     /// Accept a restored PostgreSQL server that Eider refuses as an old primary
     ///
@@ -50,6 +68,7 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
         Storage::Copy { to } => copy(global, to).await,
         Storage::Verify => verify(global).await,
         Storage::Salvage { file } => salvage(global, file).await,
+        Storage::Adopt { new } => adopt(global, new).await,
         Storage::AcceptRestore => accept_restore(global),
     }
 }
@@ -57,6 +76,32 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
 async fn verify(global: &Global) -> Result<(), Failure> {
     let tables = ask(global, DatabaseVerify {}).await?;
     Summary::from(tables).print(global, "no damage found");
+    crate::upload::warn_of_missing_files(global).await;
+    Ok(())
+}
+
+async fn adopt(global: &Global, new: bool) -> Result<(), Failure> {
+    let config = global.load_without_secrets()?;
+    // A running server has already accepted its data directory.
+    if require_stopped(&config, "adopting").await.is_ok() {
+        if new {
+            let _directory = lock_data_directory(&config.data_directory).await?;
+            directory_owner::forget(&config)?;
+        } else {
+            require_database(&global.load()?).await?;
+        }
+    }
+
+    let adopted = ask(global, StorageAdopt { new }).await?;
+    let mut stores = Vec::from_iter(adopted.uploads.clone());
+    let archives = adopted.archive_databases.iter();
+    stores.extend(archives.map(|name| format!("the archive database {name}")));
+    let summary = if stores.is_empty() {
+        "there is no upload store or archive database to adopt".to_owned()
+    } else {
+        format!("this database now holds {}", stores.join(", "))
+    };
+    output::result(global, &adopted, summary);
     Ok(())
 }
 
@@ -68,13 +113,38 @@ async fn salvage(global: &Global, file: PathBuf) -> Result<(), Failure> {
             Failure::usage("only an SQLite database can be salvaged".to_owned()).hint(hint),
         );
     }
-    let target = new_file(&file)?;
+    let output_file = if file == Path::new(STDIO_PATH) {
+        Some(stdout(global)?)
+    } else {
+        None
+    };
+    let target = match output_file {
+        Some(_) => temporary_file(&config.data_directory)?,
+        None => new_file(&file)?,
+    };
     require_stopped(&config, "salvaging the database").await?;
     require_database(&config).await?;
     let _directory = lock_data_directory(&config.data_directory).await?;
     let saved = eider_storage::salvage(&config.sqlite_file(), &target).await?;
-    let done = format!("salvaged into {}", target.display());
-    Summary::from(Tables::from(saved)).print(global, &done);
+    let summary = Summary::from(Tables::from(saved));
+    let Some(mut to) = output_file else {
+        summary.print(global, &format!("salvaged into {}", target.display()));
+        return Ok(());
+    };
+
+    let opened = File::open(&target);
+    let _ = std::fs::remove_file(&target);
+    let copied = opened.and_then(|mut backup| std::io::copy(&mut backup, &mut to));
+    copied.map_err(|e| cannot_write(&file, &e))?;
+    for lost in summary
+        .tables
+        .tables
+        .iter()
+        .flat_map(|table| &table.left_out)
+    {
+        output::note(format_args!("skipped: {lost}"));
+    }
+    output::note(format_args!("eider: salvaged: {}", summary.totals()));
     Ok(())
 }
 
@@ -131,6 +201,16 @@ async fn copy(global: &Global, to: PathBuf) -> Result<(), Failure> {
     let copied = with_extended_timeout(eider_storage::copy(&source, &copy, &show)).await;
     drop(show);
     let tables = Tables::from(copied.map_err(|e| with_not_empty_hint(e, &target))?);
+    hand_over(&from, &target).await?;
     Summary::from(tables).print(global, "copied and verified");
     Ok(())
+}
+
+/// Lets the target hold the upload store from its first start, if the source held it and has not run since.
+async fn hand_over(source: &Config, target: &Config) -> Result<(), Failure> {
+    let location = Location::of(&source.storage_config()).await?;
+    let storage = eider_storage::open(&target.storage_config()).await?;
+    let recorded = holder::succeed(&*storage, &location).await;
+    storage.close().await;
+    Ok(recorded?)
 }

@@ -1,6 +1,7 @@
 //! `eider upload`: lists and deletes uploaded files (XEP-0363).
 
 use clap::Subcommand;
+use eider_admin::operations::stores::{UploadReconcile, UploadSurvey};
 use eider_admin::operations::uploads::{
     PrunedFiles, UploadDelete, UploadInfo, UploadList, UploadPrune,
 };
@@ -35,8 +36,14 @@ pub enum Upload {
     /// Free space by deleting the oldest files of all accounts, except profile and permanent files
     Prune {
         /// The space to free, in MiB
-        #[arg(long, value_name = "N")]
-        mib: u32,
+        #[arg(long, value_name = "N", required_unless_present_any = ["unknown", "missing"])]
+        mib: Option<u32>,
+        /// Instead, delete the files that the database does not know, as after the restore of an older backup
+        #[arg(long, conflicts_with = "mib")]
+        unknown: bool,
+        /// Instead, forget the files that the store has lost; they are then not served even if they return
+        #[arg(long, conflicts_with = "mib")]
+        missing: bool,
         /// Only show how many files would be deleted, and up to which date
         #[arg(long)]
         dry_run: bool,
@@ -71,12 +78,47 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
             let deleted = ask(global, UploadDelete { file, host }).await?;
             output::result(global, &deleted, "the file was deleted");
         }
-        Upload::Prune { mib, dry_run } => {
+        Upload::Prune {
+            mib: None,
+            unknown,
+            missing,
+            dry_run,
+        } => {
+            let request = UploadReconcile {
+                unknown,
+                missing,
+                dry_run,
+            };
+            let files = ask(global, request).await?;
+            let done = if dry_run { "would remove" } else { "removed" };
+            let summary = format!(
+                "{done} {} unknown and {} missing files",
+                files.unknown, files.missing
+            );
+            output::result(global, &files, summary);
+        }
+        Upload::Prune {
+            mib: Some(mib),
+            dry_run,
+            ..
+        } => {
             let pruned = ask(global, UploadPrune { mib, dry_run }).await?;
             output::result(global, &pruned, describe(&pruned, dry_run));
         }
     }
     Ok(())
+}
+
+/// Warns if the upload store lacks files that the database lists. `eider check` reports a store that cannot be used.
+pub(crate) async fn warn_of_missing_files(global: &Global) {
+    if let Ok(survey) = ask(global, UploadSurvey { seconds: None }).await
+        && survey.missing > 0
+    {
+        output::warn(format_args!(
+            "{} lacks files that the database lists: {}",
+            survey.place, survey.missing
+        ));
+    }
 }
 
 fn describe(pruned: &PrunedFiles, dry_run: bool) -> String {

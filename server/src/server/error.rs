@@ -19,6 +19,9 @@ pub enum Error {
     /// The database cannot be opened or read.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
+    /// The data directory belongs to a database, but the configured one is new.
+    #[error(transparent)]
+    Owner(#[from] eider_admin::directory_owner::Error),
     /// The certificates cannot be loaded.
     #[error(transparent)]
     Tls(#[from] eider_tls::Error),

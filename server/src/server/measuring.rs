@@ -14,9 +14,10 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{clock, tasks};
 use eider_config::Config;
-use eider_storage::disk::Disk;
+use eider_storage::disk::{self, Disk};
 use eider_tls::{TlsContext, acme};
 use eider_uploads::store::Files;
+use parking_lot::Mutex;
 
 use super::Setup;
 use super::core::Core;
@@ -54,12 +55,13 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
         extensions.avatars.measure(metrics);
     });
     let (config, tls) = (setup.reloader.watch(), tls.clone());
+    let last_spare = Mutex::new(None);
     metrics.on_scrape(move |metrics| {
         let config = config.borrow().clone();
         let hosts: Vec<&str> = config.hosts.iter().map(|host| host.name.as_str()).collect();
         metrics.report_hosts(&hosts);
         measure_certificates(metrics, &config, &tls);
-        measure_disk(metrics, &config.data_directory);
+        measure_disk(metrics, &config.data_directory, &mut last_spare.lock());
     });
 
     let stop = setup.lifecycle.soft_stop().clone();
@@ -135,12 +137,18 @@ pub(super) fn watch_upload_disk(setup: &Setup, files: Arc<Files>) {
     });
 }
 
-fn measure_disk(metrics: &Metrics, directory: &Path) {
-    if let Some(disk) = Disk::at(directory) {
-        metrics.disk_free_bytes.set(&[], disk.free as f64);
-        metrics.disk_size_bytes.set(&[], disk.size as f64);
-        metrics
-            .disk_spare_percent
-            .set(&["data"], disk.spare_percent());
-    }
+/// `last_spare` is the spare space before any running backup began. What a backup takes only until it ends must raise no alert.
+fn measure_disk(metrics: &Metrics, directory: &Path, last_spare: &mut Option<f64>) {
+    let Some(measured) = Disk::at(directory) else {
+        return;
+    };
+    metrics.disk_free_bytes.set(&[], measured.free as f64);
+    metrics.disk_size_bytes.set(&[], measured.size as f64);
+
+    let spare = match *last_spare {
+        Some(before) if disk::is_borrowed(directory) => before,
+        _ => measured.spare_percent(),
+    };
+    *last_spare = Some(spare);
+    metrics.disk_spare_percent.set(&["data"], spare);
 }

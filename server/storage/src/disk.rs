@@ -4,7 +4,7 @@
 //! this machine, and the volumes of ZFS or Btrfs look like separate disks.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::path::Path;
@@ -132,6 +132,18 @@ fn refusal(disk: &Disk, needed: u64) -> io::Error {
     io::Error::new(io::ErrorKind::StorageFull, why)
 }
 
+/// Announces that the disk of a directory is fuller than usual until the result is dropped, as during a backup.
+pub fn borrow(directory: &Path) -> Option<File> {
+    let lock = File::open(directory).ok()?;
+    lock.try_lock_shared().ok()?;
+    Some(lock)
+}
+
+/// Whether any process has called [`borrow`] for this directory, and still has the result.
+pub fn is_borrowed(directory: &Path) -> bool {
+    File::open(directory).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
+}
+
 /// A file that claims the space for each write. Buffer it, because a claim takes three system calls.
 #[derive(Debug)]
 pub struct ClaimingFile(pub File);
@@ -168,6 +180,18 @@ mod tests {
             assert!(almost.spare() > 0 && almost.spare_percent() < f64::from(LOW_PERCENT));
         }
         assert_eq!(disk(1_000, 100).missing_for(10), 64 * MIB);
+    }
+
+    #[test]
+    fn a_directory_is_borrowed_while_it_is_locked() {
+        let directory = std::env::temp_dir().join(format!("eider-borrow-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        assert!(!is_borrowed(&directory));
+        let lock = borrow(&directory).unwrap();
+        assert!(is_borrowed(&directory));
+        lock.unlock().unwrap();
+        assert!(!is_borrowed(&directory));
+        std::fs::remove_dir(directory).unwrap();
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! already exists.
 
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -138,6 +139,95 @@ fn a_backup_includes_uploads_and_is_refused_if_it_was_cut_short() {
     }
 }
 
+fn back_up(dir: &TestDirectory, file: &Path, flags: &[&str]) {
+    dir.json(&[&["backup", file.to_str().unwrap()], flags].concat(), "");
+}
+
+#[test]
+fn a_schedule_deletes_only_its_own_earlier_backups() {
+    let [own, other] = ["rotation-own", "rotation-other"].map(TestDirectory::new);
+    let directory = own.path.join("backups");
+    std::fs::create_dir(&directory).unwrap();
+    let file = |year: u32| directory.join(format!("{year}-01-01T030000Z.backup"));
+    let keep = ["backup", "--keep", "2", directory.to_str().unwrap()];
+    for dir in [&own, &other] {
+        dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    }
+    back_up(&other, &file(2001), &[]);
+    back_up(&other, &file(2002), &["--uploads"]);
+
+    // After the loss of a volume, all earlier backups are those of another database.
+    let (code, stderr) = own.failure(&keep, "");
+    assert!(code == 1 && stderr.contains("doubtful"), "{stderr}");
+
+    back_up(&own, &file(2003), &["--uploads"]);
+    back_up(&own, &file(2004), &[]);
+    back_up(&own, &file(2999), &[]);
+    own.json(&keep, "");
+    let years = [2001, 2002, 2003, 2004, 2999];
+    assert_eq!(
+        years.map(|year| file(year).exists()),
+        [true, true, false, true, true]
+    );
+}
+
+#[test]
+fn a_lower_keep_makes_room_before_the_backup_unless_the_database_is_doubtful() {
+    let dir = TestDirectory::new("lower-keep");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let file = |year: u32| dir.path.join(format!("{year}-01-01T030000Z.backup"));
+    back_up(&dir, &file(2001), &[]);
+    back_up(&dir, &file(2002), &[]);
+    // The temporary directory does not exist, so the backup itself fails.
+    let absent = dir.path.join("absent");
+    let (directory, absent) = (dir.path.to_str().unwrap(), absent.to_str().unwrap());
+    let keep = ["backup", "--keep", "1", "--temp-dir", absent, directory];
+
+    dir.json(&["user", "remove", "anna@localhost"], "");
+    assert_eq!(dir.failure(&keep, "").0, 2);
+    assert!(file(2001).exists());
+    dir.json(&["user", "add", "bert@localhost"], "pencil\n");
+    assert_eq!(dir.failure(&keep, "").0, 2);
+    assert!(!file(2001).exists() && file(2002).exists());
+}
+
+#[test]
+fn no_database_is_created_in_a_directory_that_has_had_one() {
+    let dir = TestDirectory::new("lost");
+    let (add, database) = (
+        ["user", "add", "anna@localhost"],
+        dir.path.join("data/eider.sqlite"),
+    );
+    dir.json(&add, "pencil\n");
+    std::fs::write(&database, "").unwrap();
+    assert_eq!(dir.failure(&["serve"], "").0, 7);
+    std::fs::remove_file(&database).unwrap();
+    for command in [&["serve"][..], &add[..]] {
+        let (code, stderr) = dir.failure(command, "pencil\n");
+        assert!(code == 7 && stderr.contains("adopt --new"), "{stderr}");
+        assert!(!database.exists());
+    }
+    let check = dir.eider(&["--json", "check", "--no-dns"], "").stdout;
+    assert!(String::from_utf8(check).unwrap().contains("database-lost"));
+
+    dir.json(&["storage", "adopt", "--new"], "");
+    dir.json(&add, "pencil\n");
+}
+
+#[test]
+fn a_database_is_salvaged_and_replaced_without_a_shell() {
+    let dir = TestDirectory::new("replace");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let salvaged = dir.eider(&["storage", "salvage", "-"], "").stdout;
+    dir.json(&["user", "add", "bert@localhost"], "pencil\n");
+
+    dir.json(&["restore", "--replace", "--adopt", "-"], salvaged);
+    assert_eq!(dir.json(&["user", "list"], "").len(), 1);
+    assert!(leftovers(&dir).is_empty());
+    let mut entries = std::fs::read_dir(dir.path.join("data")).unwrap();
+    assert!(entries.any(|entry| entry.unwrap().path().join("eider.sqlite").exists()));
+}
+
 #[test]
 fn only_the_newest_backups_are_kept() {
     let dir = TestDirectory::new("keep");
@@ -152,7 +242,7 @@ fn only_the_newest_backups_are_kept() {
         "by-hand.backup",
     ];
     for name in earlier {
-        std::fs::write(directory.join(name), "").unwrap();
+        back_up(&dir, &directory.join(name), &[]);
     }
     dir.json(&arguments, "");
     let (code, stderr) = dir.failure(&["restore", arguments[3]], "");

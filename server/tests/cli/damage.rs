@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const PAGE_BYTES: usize = 4096;
 const OLD_BACKUP: &str = "backups/2020-01-01T030000Z.backup";
 
-/// A directory whose server evaluates its alerts quickly, and that has an old backup.
+/// A directory whose server evaluates its alerts quickly, and that has a directory for backups.
 fn with_alerts(name: &str, options: &str) -> TestDirectory {
     let dir = TestDirectory::new(name);
     let mut config = std::fs::File::options()
@@ -23,8 +23,12 @@ fn with_alerts(name: &str, options: &str) -> TestDirectory {
     )
     .unwrap();
     std::fs::create_dir(dir.path.join("backups")).unwrap();
-    std::fs::write(dir.path.join(OLD_BACKUP), "").unwrap();
     dir
+}
+
+fn write_old_backup(dir: &TestDirectory) {
+    let file = dir.path.join(OLD_BACKUP);
+    dir.json(&["backup", file.to_str().unwrap()], "");
 }
 
 fn output(dir: &TestDirectory, arguments: &[&str]) -> String {
@@ -49,6 +53,7 @@ fn scheduled_backup(dir: &TestDirectory, directory: &str) -> bool {
 fn damage_is_reported_until_the_file_is_salvaged() {
     let dir = with_alerts("damage", "");
     dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    write_old_backup(&dir);
     // In the schema, a table's first page follows its type and names. The server does not read this table when it starts.
     let database = dir.path.join("data/eider.sqlite");
     let entry = b"tableprivate_xmlprivate_xml";
@@ -93,13 +98,38 @@ fn a_backup_that_never_runs_is_overdue_and_an_empty_one_replaces_none() {
     let dir = with_alerts("overdue", options);
     let _server = dir.serve();
     await_alert(&dir, "backup-overdue", true);
-    assert!(scheduled_backup(&dir, "backups") && dir.path.join(OLD_BACKUP).exists());
+    write_old_backup(&dir);
+    assert!(!scheduled_backup(&dir, "backups") && dir.path.join(OLD_BACKUP).exists());
+    await_alert(&dir, "backup-failed", true);
 
     // The empty backup does not count later either.
     dir.json(&["user", "add", "anna@localhost"], "pencil\n");
     let directory = dir.path.join("backups");
     dir.json(&["backup", "--keep", "2", directory.to_str().unwrap()], "");
     assert!(dir.path.join(OLD_BACKUP).exists());
+}
+
+#[test]
+fn a_failure_that_a_script_reports_does_not_return_with_a_restore() {
+    let dir = with_alerts("reported", "");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let server = dir.serve();
+    dir.json(&["alert", "backup-failed", "rsync"], "");
+    await_alert(&dir, "backup-failed", true);
+    write_old_backup(&dir);
+    assert_eq!(server.terminate(), Some(0));
+
+    let file = dir.path.join(OLD_BACKUP);
+    dir.json(&["restore", "--replace", file.to_str().unwrap()], "");
+    let _server = dir.serve();
+    // An alert that begins at once shows that the alerts have been evaluated.
+    let overdue =
+        "[alerts.thresholds]\nbackup-overdue = 1\n[alerts.for_seconds]\nbackup-overdue = 0\n";
+    let config = std::fs::read_to_string(&dir.config).unwrap();
+    std::fs::write(&dir.config, config + overdue).unwrap();
+    dir.json(&["reload"], "");
+    await_alert(&dir, "backup-overdue", true);
+    assert!(!output(&dir, &["alert", "list"]).contains("backup-failed"));
 }
 
 #[test]

@@ -340,7 +340,7 @@ async fn finalise(state: Arc<UploadHttpState>, id: String) -> Result<(), Refusal
     };
     let quota = state.config.borrow().uploads.quota_bytes;
     let taken = direct_uploads::finalize(bucket, &*state.storage, &id, quota).await;
-    taken.map_err(|error| {
+    taken.map(drop).map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
         UNAVAILABLE
     })

@@ -1,13 +1,18 @@
 //! Stores the contents of uploaded files. Their owners and expiry times are in the database (`server/storage/src/uploads.rs`).
 //!
 //! A store (a directory or a bucket) contains an empty marker file whose random name is recorded in the database. If it is
-//! missing, for example because a network file system is not mounted, the store is not used.
+//! missing, for example because a network file system is not mounted, the store is not used (`owner.rs`). Deleting files also
+//! takes a [`Permit`], which a copy of the database does not get (`holder.rs`).
 
 mod bucket;
 pub mod direct_uploads;
 mod directory;
+pub mod holder;
+pub mod owner;
 
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -15,18 +20,19 @@ use async_trait::async_trait;
 use aws_lc_rs::{digest, rand};
 pub use bucket::Bucket;
 pub use directory::{Folder, Part};
-use eider_config::{Config, Host, UploadPlace};
+use eider_config::{Config, Engine, Host, UploadPlace};
 use eider_storage::disk::Disk;
 use eider_storage::{Storage, Upload};
+pub use holder::{Claim, Permit, Refusal};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The database entry with the name of the store's marker file.
-const MARKER_KEY: &str = "uploads_store";
 /// The prefix of the marker file's name. A random id follows.
 const MARKER: &str = "mark-";
+/// The most that is read of one of the server's own files.
+const NOTE_BYTES_MAX: u64 = 4_096;
 
 /// How often the store is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -40,11 +46,15 @@ pub trait BlobStore: Send + Sync {
     /// How clients transfer files.
     fn backend(&self) -> Backend<'_>;
 
-    /// Creates an empty marker file.
-    async fn mark(&self, name: &str) -> io::Result<()>;
+    /// Creates or replaces a small file of the server's own, such as the marker.
+    async fn write_note(&self, name: &str, text: &str) -> io::Result<()>;
+
+    /// The text of such a file, or `None` if it does not exist.
+    async fn read_note(&self, name: &str) -> io::Result<Option<String>>;
 
     async fn has(&self, id: &str) -> io::Result<bool>;
 
+    /// Deletes a file. For an uploaded one, get the store from a [`Permit`].
     async fn remove(&self, id: &str) -> io::Result<()>;
 
     /// The files whose ids have this prefix, with their modification times. The prefix needs at least two characters.
@@ -59,7 +69,7 @@ pub enum Backend<'a> {
     Bucket(&'a Bucket),
 }
 
-/// Why files are not served.
+/// Why files are not served, or not deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The database's files are in a different store.
@@ -74,41 +84,24 @@ pub enum Error {
         /// The missing marker file.
         mark: String,
     },
+    /// The database has not marked a store yet, and this one has the marker of another database.
+    #[error(
+        "{0} has the files of another database. If the database is lost, restore its backup, and if storage.dsn is wrong, \
+         correct it. A second installation needs its own directory, bucket or prefix. To start again with this database, run \
+         `eider storage adopt --new`"
+    )]
+    OtherOwner(String),
+    #[error("the database has not marked an upload store yet")]
+    Unmarked,
+    /// The store is not usable, for this reason.
+    #[error("{0}")]
+    Unusable(String),
+    #[error(transparent)]
+    NotHolder(#[from] Refusal),
     #[error("{0}: {1}")]
     Store(String, io::Error),
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
-}
-
-/// Checks that this store holds the database's files. The first store that is checked gets the marker file.
-///
-/// # Errors
-/// If it is a different store, or the check fails.
-async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Error> {
-    let unusable = |error| Error::Store(store.place(), error);
-    let mark = match storage.meta_get(MARKER_KEY).await? {
-        Some(mark) => mark,
-        None => {
-            let new_mark = format!("{MARKER}{}", new_id());
-            store.mark(&new_mark).await.map_err(unusable)?;
-            let recorded = storage.meta_init(MARKER_KEY, new_mark.as_bytes()).await?;
-            // Another member has recorded its marker first.
-            if recorded != new_mark.as_bytes() {
-                store.remove(&new_mark).await.map_err(unusable)?;
-            }
-            recorded
-        }
-    };
-    let mark = String::from_utf8_lossy(&mark).into_owned();
-    if store.has(&mark).await.map_err(unusable)? {
-        Ok(())
-    } else {
-        Err(Error::OtherStore {
-            place: store.place(),
-            // Like every file, the marker is stored under the first two characters of its name.
-            mark: format!("{}/{mark}", &mark[..2]),
-        })
-    }
 }
 
 /// Why the store cannot be used.
@@ -126,6 +119,8 @@ pub struct Files {
     store: Box<dyn BlobStore>,
     problem: watch::Sender<Option<StoreProblem>>,
     disk: Mutex<Option<Disk>>,
+    /// The data directory, if the database is in it.
+    sqlite_directory: Option<PathBuf>,
 }
 
 impl Files {
@@ -143,12 +138,76 @@ impl Files {
             store,
             problem: watch::Sender::new(Some(problem)),
             disk: Mutex::new(None),
+            sqlite_directory: (config.storage.engine == Engine::Sqlite)
+                .then(|| config.data_directory.clone()),
         })
     }
 
     /// The store, if it is usable.
     pub fn store(&self) -> Option<&dyn BlobStore> {
         self.problem.borrow().is_none().then_some(&*self.store)
+    }
+
+    /// The store. If it is not known to be usable, this checks it first.
+    ///
+    /// # Errors
+    /// If it is not usable.
+    pub async fn checked_store(&self, storage: &dyn Storage) -> Result<&dyn BlobStore, Error> {
+        if self.store().is_none() {
+            self.check(storage).await;
+        }
+        let problem = self.problem.borrow().clone();
+        match problem {
+            None => Ok(&*self.store),
+            Some(problem) => Err(Error::Unusable(problem.why)),
+        }
+    }
+
+    /// The right to delete files, for a command.
+    ///
+    /// # Errors
+    /// [`Error::NotHolder`] if another database holds the store.
+    pub async fn permit(&self, storage: &dyn Storage) -> Result<Permit<'_>, Error> {
+        let store = self.checked_store(storage).await?;
+        let is_private = self.is_private().await;
+        holder::permit(store, storage, is_private).await
+    }
+
+    /// Like [`Files::permit`], for maintenance, which must call this regularly to renew the claim.
+    ///
+    /// # Errors
+    /// [`Error::NotHolder`] if another database holds the store.
+    pub async fn hold(
+        &self,
+        storage: &dyn Storage,
+        claim: &mut Claim,
+    ) -> Result<Permit<'_>, Error> {
+        let store = self.checked_store(storage).await?;
+        let is_private = self.is_private().await;
+        claim.hold(store, storage, is_private).await
+    }
+
+    /// Makes this database the store's holder, and with `as_new` also its only owner. Returns the store's place.
+    ///
+    /// # Errors
+    /// If the store is not usable, or cannot be written.
+    pub async fn adopt(&self, storage: &dyn Storage, as_new: bool) -> Result<String, Error> {
+        if as_new {
+            owner::take(&*self.store, storage).await?;
+        }
+        let store = self.checked_store(storage).await?;
+        holder::adopt(store, storage).await?;
+        Ok(store.place())
+    }
+
+    /// Whether the store is a part of the directory with the SQLite database.
+    async fn is_private(&self) -> bool {
+        let (data, uploads) = match (&self.sqlite_directory, self.store.backend()) {
+            (Some(data), Backend::Directory(folder)) => (data.clone(), folder.path().to_owned()),
+            _ => return false,
+        };
+        let checked = tokio::task::spawn_blocking(move || is_inside(&uploads, &data)).await;
+        matches!(checked, Ok(Ok(true)))
     }
 
     /// Watches the reason why the store cannot be used. The value is `None` while it is usable.
@@ -163,7 +222,7 @@ impl Files {
 
     /// Checks that the store is reachable and belongs to this database.
     pub async fn check(&self, storage: &dyn Storage) {
-        let problem = match verify(&*self.store, storage).await {
+        let problem = match owner::verify(&*self.store, storage).await {
             // A database outage says nothing about the store.
             Err(Error::Storage(error)) if error.is_transient() => return,
             result => result.err().map(|error| StoreProblem {
@@ -199,6 +258,12 @@ impl Files {
             }
         }
     }
+}
+
+/// Whether a directory is inside another, and is neither a link to somewhere else nor a mounted file system.
+fn is_inside(inner: &Path, outer: &Path) -> io::Result<bool> {
+    let is_below = inner.canonicalize()?.starts_with(outer.canonicalize()?);
+    Ok(is_below && inner.metadata()?.dev() == outer.metadata()?.dev())
 }
 
 /// The path prefix of file URLs, which stay in message archives for years.

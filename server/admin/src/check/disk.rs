@@ -37,14 +37,18 @@ pub const KINDS: &[&Kind] = &[&FULL, &LOW];
 struct Usage {
     uploads: u64,
     database: u64,
-    /// Other files in the data directory, such as backups.
+    /// The scheduled backups.
+    backups: u64,
+    backup_directory: PathBuf,
+    /// Other files in the data directory.
     other: u64,
     /// Everything else on the disk.
     outside: u64,
 }
 
-/// This blocks. If a disk is almost full, it lists all of Eider's files there.
-pub fn check(config: &Config) -> Vec<Finding> {
+/// This blocks. If a disk is almost full, it lists all of Eider's files there. `backups` is the directory of the
+/// scheduled backups.
+pub fn check(config: &Config, backups: Option<&Path>) -> Vec<Finding> {
     let uploads = match config.upload_place() {
         Some(UploadPlace::Folder(path)) => Some(path),
         _ => None,
@@ -56,7 +60,7 @@ pub fn check(config: &Config) -> Vec<Finding> {
     disks.retain(|(_, disk)| disk.spare_percent() < f64::from(LOW_PERCENT));
 
     let report = |(directory, disk): (&PathBuf, Disk)| {
-        let usage = Usage::measure(config, uploads.as_deref(), &disk);
+        let usage = Usage::measure(config, uploads.as_deref(), backups, &disk);
         finding(directory, &disk, &usage)
     };
     disks.into_iter().map(report).collect()
@@ -78,7 +82,12 @@ fn finding(directory: &Path, disk: &Disk, usage: &Usage) -> Finding {
 }
 
 impl Usage {
-    fn measure(config: &Config, uploads: Option<&Path>, disk: &Disk) -> Usage {
+    fn measure(
+        config: &Config,
+        uploads: Option<&Path>,
+        backups: Option<&Path>,
+        disk: &Disk,
+    ) -> Usage {
         let sqlite_file = config.sqlite_file();
         let database = ["", "-wal", "-shm", "-reserve"].map(|suffix| {
             let mut name = sqlite_file.clone().into_os_string();
@@ -87,15 +96,19 @@ impl Usage {
         });
         let mut counted = Vec::from_iter(database.iter().map(PathBuf::as_path));
         counted.extend(uploads);
+        let backup_files = backups.map(backups_in).unwrap_or_default();
+        counted.extend(backup_files.iter().map(PathBuf::as_path));
 
         let bytes = |path: &Path| bytes_below(path, disk.device, &[]);
         let mut usage = Usage {
             uploads: uploads.map_or(0, bytes),
             database: database.iter().map(|path| bytes(path)).sum(),
+            backups: backup_files.iter().map(|path| bytes(path)).sum(),
+            backup_directory: backups.map(Path::to_owned).unwrap_or_default(),
             other: bytes_below(&config.data_directory, disk.device, &counted),
             outside: 0,
         };
-        let own = usage.uploads + usage.database + usage.other;
+        let own = usage.uploads + usage.database + usage.backups + usage.other;
         usage.outside = disk.size.saturating_sub(disk.free + own);
         usage
     }
@@ -104,6 +117,7 @@ impl Usage {
         let mut parts = [
             (self.uploads, "uploads"),
             (self.database, "the SQLite database"),
+            (self.backups, "backups"),
             (self.other, "other files in the data directory"),
             (self.outside, "other files on the disk"),
         ];
@@ -118,7 +132,14 @@ impl Usage {
         let wanted = disk.missing_for(LOW_PERCENT + LOW_PERCENT / 2);
         let largest = self.database.max(self.other).max(self.outside);
         let directory = directory.display();
-        if self.uploads >= wanted.min(largest) {
+        // Deleting uploads cannot be undone, so it is not advised if backups or other files are the cause.
+        if self.backups > 0 && self.backups >= wanted.min(largest.max(self.uploads)) {
+            format!(
+                "move the backups in {} to another disk, or keep fewer with `eider backup --keep`",
+                self.backup_directory.display()
+            )
+        } else if self.uploads >= wanted.min(largest) && self.uploads > self.other.max(self.outside)
+        {
             let mib = wanted.min(self.uploads).div_ceil(MIB);
             format!("delete the oldest uploads with `eider upload prune --mib {mib}`")
         } else if largest == self.database {
@@ -129,6 +150,15 @@ impl Usage {
             format!("delete other files on it (see `df -h {directory}`)")
         }
     }
+}
+
+/// The backups in a directory, which may have other files too.
+fn backups_in(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let paths = entries.map(|entry| entry.path());
+    paths
+        .filter(|path| path.extension().is_some_and(|ending| ending == "backup"))
+        .collect()
 }
 
 /// The space that a file or directory takes on one device. Links below it are not followed.
@@ -161,15 +191,19 @@ mod tests {
             free: 100 * MIB,
         };
         for (mib, advice) in [
-            ([800, 100, 0, 0], "`eider upload prune --mib 114`"),
-            ([10, 890, 0, 0], "archive.retention_days"),
-            ([10, 90, 800, 0], "move backups"),
-            ([10, 90, 0, 800], "delete other files"),
+            ([800, 100, 0, 0, 0], "`eider upload prune --mib 114`"),
+            ([10, 890, 0, 0, 0], "archive.retention_days"),
+            ([10, 90, 0, 800, 0], "move backups"),
+            ([10, 90, 0, 0, 800], "delete other files"),
+            ([200, 10, 800, 0, 0], "keep fewer"),
+            ([200, 10, 0, 0, 800], "delete other files"),
         ] {
-            let [uploads, database, other, outside] = mib.map(|mib: u64| mib * MIB);
+            let [uploads, database, backups, other, outside] = mib.map(|mib: u64| mib * MIB);
             let usage = Usage {
                 uploads,
                 database,
+                backups,
+                backup_directory: PathBuf::from("/backups"),
                 other,
                 outside,
             };

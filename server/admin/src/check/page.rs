@@ -42,6 +42,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("encoding", "LATIN1"),
     ("expected", "8"),
     ("file", "example.org.pem"),
+    ("files", "120"),
     ("free", "500"),
     ("header", "access-control-allow-origin"),
     ("hook", "crm"),
@@ -68,6 +69,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("other", "9c41"),
     ("others", "90"),
     ("own", "example.org:5443"),
+    ("place", "/var/lib/eider/uploads"),
     ("port", "5222"),
     (
         "ports",

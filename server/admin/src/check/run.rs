@@ -1,7 +1,7 @@
 //! Runs all checks, in the process of `eider check` or inside the server.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use eider_base::clock;
@@ -18,6 +18,7 @@ use crate::operations::alerts::AlertList;
 use crate::operations::certificates::CertificateList;
 use crate::operations::cluster::ClusterShow;
 use crate::operations::hooks::HookList;
+use crate::operations::integrity::BackupDirectory;
 use crate::operations::mechanisms::MechanismList;
 use crate::operations::server::{CallsShow, DatabaseShow, ServerStatus};
 use crate::operations::uploads::UploadSlot;
@@ -119,7 +120,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
         }
     }
     add_database_findings(&mut findings, server, config, running).await;
-    findings.extend(machine_findings(config, now, status.as_ref()).await);
+    findings.extend(machine_findings(server, config, now, status.as_ref()).await);
     if let Some(status) = &status {
         let alerts = server.call(AlertList {}).await.unwrap_or_default();
         super::health::add(&mut findings, status, &alerts);
@@ -197,12 +198,17 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
 }
 
 async fn machine_findings(
+    server: &dyn Server,
     config: &Config,
     now: SystemTime,
     running: Option<&Status>,
 ) -> Vec<Finding> {
+    // Without an answer, the backups count as other files.
+    let backups = server.call(BackupDirectory {}).await.unwrap_or_default();
+    let backups = backups.first().map(PathBuf::from);
     let owned = config.clone();
-    let of_disks = tokio::task::spawn_blocking(move || super::disk::check(&owned)).await;
+    let measure = move || super::disk::check(&owned, backups.as_deref());
+    let of_disks = tokio::task::spawn_blocking(measure).await;
     let mut findings = of_disks.unwrap_or_default();
     findings.extend(system::check(config, now, running));
     findings
@@ -221,6 +227,7 @@ async fn add_database_findings(
     let mut of_database = database_findings(server, config).await;
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
+    findings.extend(super::stores::check(server, config, is_running).await);
 }
 
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {

@@ -40,6 +40,15 @@ const WRONG_KEY: Kind = Kind {
              `{bucket}` and s3:GetObject, s3:PutObject and s3:DeleteObject on `{bucket}/*`",
 };
 
+const WRONG_REGION: Kind = Kind {
+    id: "bucket-region-wrong",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "the bucket {bucket} is not in the configured region: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "correct uploads.bucket.region and restart the server; Garage's is its `s3_region`, usually `garage`",
+};
+
 const REFUSED: Kind = Kind {
     id: "file-refused",
     severity: Severity::Error,
@@ -78,6 +87,7 @@ pub const KINDS: &[&Kind] = &[
     &NOT_SERVED,
     &NO_BUCKET,
     &WRONG_KEY,
+    &WRONG_REGION,
     &REFUSED,
     &NO_CORS,
     &VERSIONED,
@@ -85,10 +95,14 @@ pub const KINDS: &[&Kind] = &[
 
 /// S3 error codes for a wrong key or missing permissions.
 const KEY_ERRORS: [&str; 3] = ["SignatureDoesNotMatch", "AccessDenied", "Forbidden"];
+/// S3 error codes for a request that was signed for another region, or sent to one.
+const REGION_ERRORS: [&str; 2] = ["AuthorizationHeaderMalformed", "PermanentRedirect"];
 /// Stores use different codes for an unknown access key, but all their messages contain this text.
 const NO_SUCH_KEY: &str = "access key id";
 /// Part of the server's refusal of an upload that would take the space for messages.
 const NO_SPACE: &str = "not have enough storage space";
+/// Part of the server's refusal of a store that belongs to another installation.
+const OTHER_OWNER: &str = "has the files of another database";
 
 /// Warns of a bucket that keeps deleted files. Other checks report a bucket that does not answer.
 pub async fn check_versioning(config: &Config) -> Option<Finding> {
@@ -105,11 +119,22 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
 /// Reports that the server refused an upload slot.
 pub fn not_served(config: &Config, failure: &Failure) -> Finding {
     let reason = &failure.what;
+    if reason.contains(OTHER_OWNER) {
+        return Finding {
+            remedy:
+                "restore the database's backup, or correct the `[storage]` or `[uploads]` options"
+                    .to_owned(),
+            ..NOT_SERVED.finding(&[("reason", reason)])
+        };
+    }
     let command = match config.upload_place() {
         Some(UploadPlace::Bucket(bucket, settings)) => {
             let values: [(&str, &dyn Display); 2] = [("bucket", &bucket), ("reason", reason)];
             if reason.contains("NoSuchBucket") {
                 return NO_BUCKET.finding(&values);
+            }
+            if REGION_ERRORS.iter().any(|code| reason.contains(code)) {
+                return WRONG_REGION.finding(&values);
             }
             let is_unknown = reason.to_lowercase().contains(NO_SUCH_KEY);
             if is_unknown || KEY_ERRORS.iter().any(|code| reason.contains(code)) {
@@ -280,4 +305,19 @@ fn error_message(body: &str) -> &str {
     };
     let line = body.lines().next().unwrap_or_default();
     inside("Message").or_else(|| inside("Code")).unwrap_or(line)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::FailureKind;
+
+    #[test]
+    fn a_wrong_region_is_named() {
+        let mut config = Config::default();
+        config.uploads.bucket.name = Some("files".to_owned());
+        let reason = "AuthorizationHeaderMalformed: unexpected scope";
+        let found = not_served(&config, &Failure::new(FailureKind::Failed, reason));
+        assert!(found.remedy.contains("uploads.bucket.region"), "{found:?}");
+    }
 }

@@ -80,11 +80,11 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
     let Some(uploads) = &live.files else {
         return Ok(());
     };
-    let deleted = match uploads.store() {
-        Some(store) => files::remove_expired(storage, store, None)
+    let deleted = match uploads.permit(storage).await {
+        Ok(permit) => files::remove_expired(storage, &permit, None)
             .await
             .map_err(|e| e.to_string()),
-        None => Err("the upload store is unavailable".to_owned()),
+        Err(error) => Err(error.to_string()),
     };
     deleted.map(drop).map_err(|why| {
         let what = format!("cannot delete the uploaded files: {why}");

@@ -29,6 +29,7 @@ use self::measuring::Meter;
 use self::messages::Outbox;
 pub use self::report::{Alert, LatestReport, LimitUse, Report};
 use self::saved::Saved;
+pub use self::saved::forget_saved;
 use self::tracker::{Change, Moment, State, Tracker};
 use crate::accounts::date;
 use crate::commands::{Answers, Commands};

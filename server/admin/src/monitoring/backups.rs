@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 /// The database entry with the [`BackupState`], as JSON.
 const KEY: &str = "scheduled_backups";
+/// The database entry with the path of the directory that the last scheduled backup was written to.
+const DIRECTORY_KEY: &str = "backup_directory";
 const OVERDUE_ALERT: &str = "backup-overdue";
 
 /// What the alerts about backups need.
@@ -52,6 +54,14 @@ impl BackupState {
         Self::read(storage).await
     }
 
+    /// Starts the time for the next backup again. A restored state is from before its own backup, and so is out of date.
+    pub async fn restart(storage: &dyn Storage) -> Result<(), Error> {
+        if Self::read(storage).await?.is_some() {
+            Self::record(storage, false).await?;
+        }
+        Ok(())
+    }
+
     /// Records the outcome of an attempt.
     pub async fn record(storage: &dyn Storage, has_failed: bool) -> Result<(), Error> {
         let mut state = Self::starting_now();
@@ -61,4 +71,14 @@ impl BackupState {
         }
         storage.meta_set(KEY, &state.encode()).await
     }
+}
+
+/// Where the last scheduled backup was written, as its command saw it.
+pub async fn directory(storage: &dyn Storage) -> Result<Option<String>, Error> {
+    let stored = storage.meta_get(DIRECTORY_KEY).await?;
+    Ok(stored.map(|path| String::from_utf8_lossy(&path).into_owned()))
+}
+
+pub async fn record_directory(storage: &dyn Storage, path: &str) -> Result<(), Error> {
+    storage.meta_set(DIRECTORY_KEY, path.as_bytes()).await
 }

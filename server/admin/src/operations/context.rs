@@ -6,6 +6,7 @@ use eider_config::Config;
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges};
 use eider_storage::{AccountId, Storage};
+use eider_uploads::store::Files;
 
 use super::Caller;
 use crate::accounts;
@@ -28,6 +29,14 @@ pub struct Context {
 impl Context {
     pub fn storage(&self) -> &dyn Storage {
         &*self.commands.storage
+    }
+
+    /// The upload store, if one is configured. It may not have been checked yet.
+    pub fn files(&self) -> Option<Arc<Files>> {
+        match &self.commands.live {
+            Some(live) => live.files.clone(),
+            None => Files::of(&self.config).map(Arc::new),
+        }
     }
 
     /// The running server.

@@ -1,20 +1,113 @@
 //! Operations that tell whether the database and its backups can be trusted.
 
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use eider_storage::AccountId;
+use eider_uploads::store::{self, Refusal, owner};
+use rustix::fs::Access;
+use serde::{Deserialize, Serialize};
+
 use super::{Context, Declaration, Entry, Needs, Operation};
-use crate::monitoring::backups::BackupState;
+use crate::monitoring::backups::{self, BackupState};
 use crate::protocol::{Failure, Reply, Tables};
 
-pub(super) const OPERATIONS: &[Entry] =
-    &[Entry::of::<DatabaseVerify>(), Entry::of::<BackupReport>()];
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<DatabaseVerify>(),
+    Entry::of::<BackupPrepare>(),
+    Entry::of::<BackupReport>(),
+    Entry::of::<BackupDirectory>(),
+];
 
 inputs! {
     /// Reads all data, and reports its progress. Success ends the report of damage.
     pub struct DatabaseVerify {}
 
+    /// Returns what `eider backup` must know before it writes or deletes a file in a directory.
+    pub struct BackupPrepare {
+        /// The directory's absolute path.
+        pub directory: String,
+    }
+
+    /// Lists the directory of the last scheduled backup, if there was one.
+    pub struct BackupDirectory {}
+
     /// Records the outcome of a scheduled backup, for the alerts.
     pub struct BackupReport {
         /// Why it has failed; absent if it has succeeded.
         pub problem: Option<String>,
+        /// The absolute path of its directory.
+        pub directory: Option<String>,
+    }
+}
+
+/// The state of the server before a backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct BackupConditions {
+    /// The ids by which this database's backups are recognised.
+    pub owners: Vec<String>,
+    /// Why a new backup may be worse than the older ones.
+    pub doubt: Option<String>,
+    /// The device and inode of the directory, if the server can write into it.
+    pub directory_id: Option<String>,
+}
+
+/// Identifies a directory among the containers of one machine, which can have different ones at the same path.
+pub fn directory_id(path: &Path) -> Option<String> {
+    let directory = path.metadata().ok()?;
+    Some(format!("{}:{}", directory.dev(), directory.ino()))
+}
+
+async fn doubt(context: &Context) -> Result<Option<&'static str>, Failure> {
+    let storage = context.storage();
+    if storage.damage().await?.is_some() {
+        return Ok(Some("the database is damaged"));
+    }
+    if storage.account_ids(AccountId(0), 1).await?.is_empty() {
+        return Ok(Some("the database has no accounts"));
+    }
+
+    // A test copy has the same owner id as its original, whose backups it must not replace.
+    let Some(files) = context.files() else {
+        return Ok(None);
+    };
+    let is_copy = matches!(
+        files.permit(storage).await,
+        Err(store::Error::NotHolder(Refusal::Elsewhere(_)))
+    );
+    Ok(is_copy.then_some("the database may be a copy, which has not adopted its upload store"))
+}
+
+impl Operation for BackupPrepare {
+    type Output = BackupConditions;
+    const DECLARATION: Declaration = Declaration::reads("server", "backup-prepare")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        // The backup must have an id, even if no server of this version has run on the database.
+        owner::id(context.storage()).await?;
+        let doubt = doubt(context).await?.map(str::to_owned);
+        let owners = owner::ids(context.storage()).await?;
+
+        let directory = Path::new(&self.directory);
+        let writable = rustix::fs::access(directory, Access::WRITE_OK);
+        Ok(BackupConditions {
+            owners,
+            doubt,
+            directory_id: writable.ok().and_then(|()| directory_id(directory)),
+        })
+    }
+}
+
+impl Operation for BackupDirectory {
+    type Output = Vec<String>;
+    const DECLARATION: Declaration = Declaration::reads("server", "backup-directory")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(Vec::from_iter(backups::directory(context.storage()).await?))
     }
 }
 
@@ -50,6 +143,10 @@ impl Operation for BackupReport {
         if let Some(problem) = &self.problem {
             tracing::error!(problem, "a scheduled backup has failed");
         }
-        Ok(BackupState::record(context.storage(), self.problem.is_some()).await?)
+        BackupState::record(context.storage(), self.problem.is_some()).await?;
+        if let Some(directory) = &self.directory {
+            backups::record_directory(context.storage(), directory).await?;
+        }
+        Ok(())
     }
 }

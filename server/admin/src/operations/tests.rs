@@ -24,7 +24,12 @@ alert-list {"request":"alert-list"}
 limit-list {"request":"limit-list","limit":5}
 backup {"request":"backup","target":"/b"}
 backup-report {"request":"backup-report","problem":"full"}
+backup-prepare {"request":"backup-prepare","directory":"/b"}
+backup-directory {"request":"backup-directory"}
 database-verify {"request":"database-verify"}
+storage-adopt {"request":"storage-adopt","new":true}
+upload-survey {"request":"upload-survey","seconds":5}
+upload-reconcile {"request":"upload-reconcile","unknown":true,"missing":true,"dry_run":true}
 export {"request":"export","only":null,"directory":"/b","for_prosody":true}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
@@ -289,7 +294,12 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "calls",
             "backup",
             "backup-report",
+            "backup-prepare",
+            "backup-directory",
             "database-verify",
+            "storage-adopt",
+            "upload-survey",
+            "upload-reconcile",
             "export",
             "source-test",
             "import-start",

@@ -254,18 +254,11 @@ async fn delete_contents(context: &Context) -> Result<(), Failure> {
         Failure::new(FailureKind::Failed, what)
             .hint("a running server keeps trying to delete the files")
     };
-    let files = match &context.commands.live {
-        Some(live) => live.files.clone(),
-        None => Files::of(&context.config).map(Arc::new),
-    };
+    let files = context.files();
     let files = files.ok_or_else(|| failed("no upload store is configured".to_owned()))?;
-    if files.store().is_none() {
-        files.check(context.storage()).await;
-    }
-
-    let store = files.store();
-    let store = store.ok_or_else(|| failed("the upload store is unavailable".to_owned()))?;
-    let removed = remove_expired(context.storage(), store, None).await;
+    let permit = files.permit(context.storage()).await;
+    let permit = permit.map_err(|error| failed(error.to_string()))?;
+    let removed = remove_expired(context.storage(), &permit, None).await;
     removed.map(drop).map_err(|error| failed(error.to_string()))
 }
 

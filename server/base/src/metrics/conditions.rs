@@ -309,6 +309,18 @@ pub const CONDITIONS: &[Condition] = &[
         remedy: "Look for \"uploaded files are not served\" in the log, which gives the reason.",
     },
     Condition {
+        name: "uploads-not-adopted",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_upload_store_held"),
+        by: None,
+        trigger: Trigger::Off,
+        // Longer than the claim of a stopped server lasts.
+        seconds: 300,
+        summary: "Another copy of the database holds the upload store, so this server deletes no files, not even in an erasure.",
+        remedy: "If this database replaces the other one, run `eider storage adopt`. Give a test server its own files.",
+    },
+    Condition {
         name: "token-expiring",
         severity: Urgency::Warning,
         scope: Scope::Cluster,
@@ -359,7 +371,7 @@ pub const CONDITIONS: &[Condition] = &[
         // Uploads can use up the rest within minutes.
         seconds: 0,
         summary: "The disk with the {subject} directory is almost full. Uploads and backups will be refused first.",
-        remedy: "Run `eider check` to see what uses the space. Enlarge the disk, or delete old files with `eider upload prune`.",
+        remedy: "Enlarge the disk, or run `eider check` to see what uses the space and how to free it.",
     },
     Condition {
         name: "limit-near",

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use eider_uploads::store::Folder;
+use eider_uploads::store::{Folder, owner};
 use tar::{Archive, Builder, Header};
 
 const DATABASE: &str = "database";
@@ -79,6 +79,18 @@ pub fn inspect_database<T>(
         copy_exactly(&mut entry, size, &mut io::sink())?;
     }
     Err(incomplete())
+}
+
+/// The owner ids of the archive's marker files. Only the headers are read.
+pub fn owners(from: File) -> io::Result<Vec<String>> {
+    let mut archive = Archive::new(from);
+    let mut owners = Vec::new();
+    for entry in archive.entries_with_seek()? {
+        let path = entry?.path()?.into_owned();
+        let name = path.file_name().and_then(|name| name.to_str());
+        owners.extend(name.and_then(owner::id_of_marker).map(str::to_owned));
+    }
+    Ok(owners)
 }
 
 fn copy_exactly(from: &mut impl Read, size: u64, to: &mut impl Write) -> io::Result<()> {

@@ -1,11 +1,15 @@
 //! A directory of backups that are named after their time, as `eider backup --keep` writes them.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::Path;
 
+use eider_uploads::store::owner;
 use time::format_description::StaticFormatDescription;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
+
+use super::archive;
 
 const NAME: StaticFormatDescription =
     format_description!("[year]-[month]-[day]T[hour][minute][second]Z.backup");
@@ -28,16 +32,64 @@ pub fn list(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Deletes all but the newest `keep` backups, and the partial files of interrupted backups. The backup `newest` always stays,
-/// even if the clock was set back. Files with other names are not touched.
-pub fn prune(directory: &Path, newest: &str, keep: usize) -> io::Result<()> {
-    let is_other = |name: &str| name != newest && PrimitiveDateTime::parse(name, NAME).is_ok();
-    let others = list(directory)?.into_iter().filter(|name| is_other(name));
-    for name in others.rev().skip(keep - 1) {
-        std::fs::remove_file(directory.join(name))?;
+/// The scheduled backups in a directory, each list with the oldest first.
+#[derive(Default)]
+pub struct Sorted {
+    /// The earlier backups of this database.
+    pub own: Vec<String>,
+    /// Those of another or an unknown database, and those that are dated in the future, because a clock was or is wrong.
+    pub left_alone: Vec<String>,
+    /// Whether there are backups of another database, and none of this one.
+    pub has_only_foreign: bool,
+}
+
+fn is_scheduled(name: &str) -> bool {
+    PrimitiveDateTime::parse(name, NAME).is_ok()
+}
+
+/// Sorts the backups before the one named `newest` is written, for the database that has these owner ids. Files with other names
+/// are left out.
+pub fn sort(directory: &Path, newest: &str, owners: &[String]) -> io::Result<Sorted> {
+    let mut sorted = Sorted::default();
+    let (mut has_own, mut has_foreign) = (false, false);
+    for name in list(directory)? {
+        if !is_scheduled(&name) {
+            continue;
+        }
+        let recorded = owners_of(&directory.join(&name)).unwrap_or_default();
+        let is_own = recorded.iter().any(|id| owners.contains(id));
+        has_own |= is_own;
+        has_foreign |= !is_own && !recorded.is_empty();
+        if is_own && name.as_str() < newest {
+            sorted.own.push(name);
+        } else {
+            sorted.left_alone.push(name);
+        }
     }
+    sorted.has_only_foreign = has_foreign && !has_own;
+    Ok(sorted)
+}
+
+/// The owner ids that a backup records.
+fn owners_of(backup: &Path) -> io::Result<Vec<String>> {
+    let mut head = Vec::new();
+    let mut first = File::open(backup)?.take(archive::HEAD_BYTES);
+    first.read_to_end(&mut head)?;
+    if archive::is_archive(&head) {
+        return archive::owners(File::open(backup)?);
+    }
+
+    let mut owners = Vec::new();
+    for key in owner::KEYS {
+        let value = eider_storage::backup_meta(backup, key).map_err(io::Error::other)?;
+        owners.extend(value.as_deref().map(owner::id_in));
+    }
+    Ok(owners)
+}
+
+/// Deletes the partial files of interrupted backups.
+pub fn remove_partial(directory: &Path) {
     super::remove_leftovers(directory, |name| {
-        name.strip_suffix(".part").is_some_and(is_other)
+        name.strip_suffix(".part").is_some_and(is_scheduled)
     });
-    Ok(())
 }

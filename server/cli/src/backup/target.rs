@@ -1,4 +1,5 @@
-//! Writes the file of `eider backup --keep` or `--uploads`, even if the data directory has no room for the temporary file.
+//! Writes the file of `eider backup --keep` or `--uploads`. The server writes into the target's directory if it can, so that the
+//! data directory needs no room for a temporary file.
 
 use std::fs::File;
 use std::path::Path;
@@ -9,27 +10,25 @@ use eider_storage::BackupFile;
 use super::{Backup, Summary, cannot_write, write, write_database};
 use crate::Global;
 
-/// The data directory is tried first, because the target may not be mounted in the server's container.
+/// `is_reachable` is false if the server cannot write into the target's directory, as when that is mounted in another container.
 pub(super) async fn write_file(
     global: &Global,
     backup: &Backup,
     target: &Path,
+    is_reachable: bool,
 ) -> Result<Summary, Failure> {
-    let refused = match copy_to(global, backup, target).await {
-        Err(failure) if backup.temp_dir.is_none() && failure.is_disk_full => failure,
-        result => return result,
-    };
-
-    write_in_place(global, backup, target)
-        .await
-        .map_err(|failure| Failure {
-            what: format!(
-                "{}; using only the target's directory failed too: {}",
-                refused.what, failure.what
-            ),
-            hint: refused.hint.or(failure.hint),
-            ..failure
-        })
+    if is_reachable && backup.temp_dir.is_none() {
+        match write_in_place(global, backup, target).await {
+            Ok(summary) => return Ok(summary),
+            // The backup itself does not fit.
+            Err(failure) if !backup.uploads && failure.is_disk_full => {
+                return Err(failure);
+            }
+            // The target may lack room for the temporary file too, or be on a file system on which SQLite does not work.
+            Err(_) => {}
+        }
+    }
+    copy_to(global, backup, target).await
 }
 
 async fn copy_to(global: &Global, backup: &Backup, target: &Path) -> Result<Summary, Failure> {
@@ -56,9 +55,5 @@ async fn write_in_place(
     }
 
     let tables = write_database(global, target.to_owned()).await?;
-    if !target.exists() {
-        let what = format!("the server sees another directory at {}", target.display());
-        return Err(Failure::new(FailureKind::Failed, what));
-    }
     Ok(Summary::from(tables))
 }

@@ -30,7 +30,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::directory::Content;
-use super::{Backend, BlobStore, if_found, is_id, percent_encoded};
+use super::{Backend, BlobStore, NOTE_BYTES_MAX, if_found, is_id, percent_encoded};
 
 /// How long a download URL is valid. Media players reuse it to fetch the next part of a video.
 const DOWNLOAD_URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
@@ -396,10 +396,24 @@ impl BlobStore for Bucket {
         Backend::Bucket(self)
     }
 
-    async fn mark(&self, name: &str) -> io::Result<()> {
+    async fn write_note(&self, name: &str, text: &str) -> io::Result<()> {
         let put = self.client.put_object().bucket(&self.name);
-        let put = put.key(self.key(name)).send();
+        let body = ByteStream::from(text.as_bytes().to_vec());
+        let put = put.key(self.key(name)).body(body).send();
         with_timeout(REQUEST_TIMEOUT, put).await.map(drop)
+    }
+
+    async fn read_note(&self, name: &str) -> io::Result<Option<String>> {
+        let Some(mut content) = self.read(name).await? else {
+            return Ok(None);
+        };
+        let mut bytes = Vec::new();
+        while (bytes.len() as u64) < NOTE_BYTES_MAX
+            && let Some(chunk) = content.next().await
+        {
+            bytes.extend_from_slice(&chunk?);
+        }
+        Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
     }
 
     async fn has(&self, id: &str) -> io::Result<bool> {

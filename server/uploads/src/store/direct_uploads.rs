@@ -6,11 +6,18 @@ use eider_storage::Storage;
 
 use super::{BlobStore as _, Bucket, Error, is_specific_type};
 
+/// What [`finalize`] has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Slot {
+    Valid,
+    /// The row has expired or is missing, so the file was left alone. Another database that uses the bucket may know it.
+    Invalid,
+}
+
 /// Finalises a file if its client has uploaded it. Called at the first download, or when maintenance finds the file.
 ///
 /// The file is copied to its final key before its row is marked as stored. A reader of the row therefore finds the file, a later
-/// upload to the same URL changes nothing, and the next call completes the work after a crash. A file without a row is deleted,
-/// however late it arrives.
+/// upload to the same URL changes nothing, and the next call completes the work after a crash.
 ///
 /// # Errors
 /// If the bucket or the database fails.
@@ -19,7 +26,7 @@ pub async fn finalize(
     storage: &dyn Storage,
     id: &str,
     bytes_max: u64,
-) -> Result<(), Error> {
+) -> Result<Slot, Error> {
     let unusable = |error| Error::Store(bucket.place(), error);
     let _lock = bucket.lock_for_finalising(id).await;
     let now = clock::timestamp();
@@ -31,7 +38,7 @@ pub async fn finalize(
                 Some(arrival) => (arrival, false),
                 None => match bucket.finalised(id).await.map_err(unusable)? {
                     Some(finalised) => (finalised, true),
-                    None => return Ok(()),
+                    None => return Ok(Slot::Valid),
                 },
             };
             // Not every store enforces the signed length.
@@ -42,14 +49,13 @@ pub async fn finalize(
                 let kind = arrival.content_type.filter(|kind| is_specific_type(kind));
                 let kind = kind.as_deref();
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
-                    // Another cluster member finalised it first, or the account was deleted. The next call cleans up in either
-                    // case.
-                    return Ok(());
+                    // Another cluster member finalised it first, or the account was deleted. The next call finds out which.
+                    return Ok(Slot::Valid);
                 }
             }
         }
-        // The row has expired or was deleted. An earlier call may already have copied the file to its final key.
-        _ => bucket.remove(id).await.map_err(unusable)?,
+        _ => return Ok(Slot::Invalid),
     }
-    bucket.delete_arrival(id).await.map_err(unusable)
+    bucket.delete_arrival(id).await.map_err(unusable)?;
+    Ok(Slot::Valid)
 }

@@ -1,7 +1,7 @@
 //! Stores uploads in a local directory, or in a shared one that all cluster members have mounted.
 
 use std::fs::File;
-use std::io::{self, IoSliceMut, Write as _};
+use std::io::{self, IoSliceMut, Read as _, Write as _};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use futures_util::stream::{self, BoxStream};
 use rustix::io::{ReadWriteFlags, preadv2};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::{Backend, BlobStore, MARKER, if_found, is_id, new_id};
+use super::{Backend, BlobStore, MARKER, NOTE_BYTES_MAX, if_found, is_id, new_id};
 
 /// A file's bytes, in order.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
@@ -39,6 +39,15 @@ impl Folder {
     /// Uses this directory, which is created with the first file.
     pub fn new(path: PathBuf) -> Folder {
         Folder { path }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Whether this is the name of a file that is being written, or whose writer has crashed.
+    pub fn is_partial(name: &str) -> bool {
+        name.rsplit_once('.').is_some_and(|(_, end)| end == PART)
     }
 
     fn file(&self, id: &str) -> PathBuf {
@@ -213,10 +222,28 @@ impl BlobStore for Folder {
         Backend::Directory(self)
     }
 
-    async fn mark(&self, name: &str) -> io::Result<()> {
-        let mut file = self.begin(name, 0).await?;
-        file.sync().await?;
-        file.persist().await
+    async fn write_note(&self, name: &str, text: &str) -> io::Result<()> {
+        let folder = Folder::new(self.path.clone());
+        let (name, text) = (name.to_owned(), text.to_owned());
+        blocking(move || {
+            folder.put(&name, |file| {
+                file.write_all(text.as_bytes())?;
+                file.sync_all()
+            })?;
+            File::open(folder.path.join(&name[..2]))?.sync_all()
+        })
+        .await
+    }
+
+    async fn read_note(&self, name: &str) -> io::Result<Option<String>> {
+        let path = self.file(name);
+        let read = blocking(move || {
+            let mut bytes = Vec::new();
+            let mut file = File::open(path)?.take(NOTE_BYTES_MAX);
+            file.read_to_end(&mut bytes)?;
+            Ok(String::from_utf8_lossy(&bytes).into_owned())
+        });
+        if_found(read.await)
     }
 
     async fn has(&self, id: &str) -> io::Result<bool> {

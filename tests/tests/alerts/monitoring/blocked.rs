@@ -42,6 +42,23 @@ pub(super) async fn faults(setup: &mut Setup) -> Result<()> {
     };
     setup.fire_and_clear("uploads-failing", unmount).await?;
 
+    let displace = async |setup: &Setup, on: bool| {
+        if on {
+            for entry in present.join("ma").read_dir()? {
+                let path = entry?.path();
+                if path.extension().is_some_and(|ending| ending == "holder") {
+                    std::fs::write(path, "token\npostgres 1 elsewhere\n")?;
+                }
+            }
+        } else {
+            super::command(&setup.cluster.members[0], "storage adopt").await?;
+        }
+        anyhow::Ok(())
+    };
+    setup
+        .fire_and_clear("uploads-not-adopted", displace)
+        .await?;
+
     setup.cluster.members[0].token("old --scope all").await?;
     let age = async |setup: &Setup, on: bool| {
         setup

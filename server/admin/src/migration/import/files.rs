@@ -7,7 +7,7 @@ use eider_base::clock;
 use eider_import::record;
 use eider_storage::{AccountId, Error, ImportMark, NO_OWNER, Upload, UploadLimits, UploadPurpose};
 use eider_uploads::store;
-use eider_uploads::store::{Backend, BlobStore, Files};
+use eider_uploads::store::{Backend, BlobStore};
 use eider_xep::upload::{end, file_name};
 use eider_xmpp::payload::upload::Purpose;
 use tokio::io::AsyncReadExt as _;
@@ -169,29 +169,19 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
     }
     let opened = tokio::fs::File::open(path).await.map_err(unreadable)?;
     upload.size = opened.metadata().await.map_err(unreadable)?.len();
-    let files = match &context.commands.live {
-        Some(live) => live.files.clone(),
-        None => Files::of(&context.config).map(std::sync::Arc::new),
-    };
-    let Some(files) = files else {
+    let Some(files) = context.files() else {
         return Ok(
             outcome.skipping("neither uploads.directory nor uploads.bucket is set".to_owned())
         );
     };
-    // The store counts as unusable until a check has succeeded.
-    if files.store().is_none() {
-        files.check(storage).await;
-    }
     let failed = |why: String| {
         Failure::new(
             FailureKind::Failed,
             format!("cannot store {}: {why}", path.display()),
         )
     };
-    let problem = || files.problem().borrow().clone().map(|problem| problem.why);
-    let store = files
-        .store()
-        .ok_or_else(|| failed(problem().unwrap_or_default()))?;
+    let store = files.checked_store(storage).await;
+    let store = store.map_err(|error| failed(error.to_string()))?;
     let copied = copy(store, &upload.id, path, upload.size).await;
     copied.map_err(|error| failed(error.to_string()))?;
     record(context, &upload).await.map_err(failure)?;

@@ -14,6 +14,14 @@ const KEY: &str = "alerts";
 /// The timeout for loading and saving, so that a slow database does not delay the alert about that database.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Forgets the alerts that are saved in the database, after a restore. Those that still apply begin again.
+///
+/// # Errors
+/// If the database cannot be written.
+pub async fn forget_saved(storage: &dyn Storage) -> Result<(), eider_storage::Error> {
+    storage.meta_remove(KEY).await.map(drop)
+}
+
 /// A tracker, and the place where its alerts are saved.
 pub struct Saved {
     pub tracker: Tracker,

@@ -1,21 +1,26 @@
 //! Maintenance of uploaded files. It registers files that clients uploaded directly to a bucket, and deletes expired files. It
-//! also cleans up files without a database row and rows without a file, which a crash or a manual change can leave behind.
+//! leaves files without a row and rows without a file alone, because the other half may return (see `operations/stores.rs`).
 //!
 //! An upload slot's row is created before its file is uploaded. An *arrival* is a file that a client has put in the bucket under
 //! a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its row as stored. `now` is `None`
 //! until the system clock has run for an hour without a jump, and nothing is then deleted by age.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::metrics::Metrics;
 use eider_base::{clock, retry};
 use eider_config::ConfigWatch;
 use eider_storage::{Storage, Timestamp};
 use eider_uploads::store;
-use eider_uploads::store::{Backend, BlobStore, Bucket, Files, direct_uploads};
+use eider_uploads::store::direct_uploads::Slot;
+use eider_uploads::store::{
+    Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, direct_uploads,
+};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -23,10 +28,10 @@ use super::{ClockMonitor, PAUSE};
 
 /// How often expired files are deleted. It is short, so that the files of a removed account disappear soon.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// How often a batch of files is compared with the database.
-const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
-/// Files are compared in batches, by the first two hex digits of their ids. This is the last such prefix.
-const LAST_PREFIX: u8 = u8::MAX;
+/// How often a batch of a directory is searched for partial files. A batch has the ids that begin with the same two hex digits.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
+/// An arrival without a valid slot is deleted after this time, in which any other server that knows it has finalised it.
+const ARRIVAL_WAIT: Duration = Duration::from_secs(25);
 /// Direct uploads that are registered concurrently.
 const ARRIVALS_AT_ONCE: usize = 8;
 /// Files deleted before the database is updated.
@@ -43,8 +48,6 @@ const SLOTS_PER_STEP: u32 = 100;
 const FAILED_LOOKUPS_MAX: usize = 10;
 /// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
-/// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
-const HOUR_SECONDS: u64 = 60 * 60;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -67,47 +70,22 @@ pub fn run(
     storage: Arc<dyn Storage>,
     files: Arc<Files>,
     config: ConfigWatch,
+    metrics: Arc<Metrics>,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
-        let (mut batch, mut compared_at) = (0, Instant::now());
-        // Whether the last `settle_old_slots` succeeded.
-        let mut is_settled = false;
-        let mut stuck_passes = 0;
+        let mut state = State::new();
+        let is_held = state.is_held.clone();
+        metrics.on_scrape(move |metrics| {
+            if let Some(is_held) = *is_held.lock() {
+                metrics.upload_store_held.set(&[], f64::from(is_held));
+            }
+        });
+
         loop {
-            let work = async {
-                let time = clock::timestamp();
-                let now = monitor.is_steady(time, Instant::now()).then_some(time);
-                let Some(store) = files.store() else { return };
-                let quota = config.borrow().uploads.quota_bytes;
-                if let Backend::Bucket(bucket) = store.backend() {
-                    log_result(
-                        "registering direct uploads",
-                        register_direct_uploads(&*storage, bucket, quota)
-                            .await
-                            .map(|()| 0),
-                    );
-                }
-                let removed = remove_expired(&*storage, store, now).await;
-                report_removal(removed, &mut stuck_passes);
-                // No slot is deleted while the clock is not trusted, so more passes would only look up the same ones.
-                if now.is_some() || !is_settled {
-                    let settled = settle_old_slots(&*storage, store, quota, now).await;
-                    is_settled = settled.is_ok();
-                    log_result("settling old upload slots", settled.map(|()| 0));
-                }
-                if let Some(now) = now.filter(|_| compared_at.elapsed() >= COMPARE_INTERVAL) {
-                    log_result(
-                        "reconciling uploaded files with the database",
-                        reconcile(&*storage, store, batch, now).await,
-                    );
-                    batch = if batch == LAST_PREFIX { 0 } else { batch + 1 };
-                    compared_at = Instant::now();
-                }
-            };
+            let quota = config.borrow().uploads.quota_bytes;
             tokio::select! {
-                () = work => {}
+                () = state.pass(&*storage, &files, quota) => {}
                 () = stop.cancelled() => return,
             }
             tokio::select! {
@@ -116,6 +94,142 @@ pub fn run(
             }
         }
     })
+}
+
+/// What one pass leaves for the next.
+struct State {
+    monitor: ClockMonitor,
+    claim: Claim,
+    /// Whether this database holds the store; `None` until that is known.
+    is_held: Arc<Mutex<Option<bool>>>,
+    /// The arrivals without a valid slot, and when each was first seen.
+    invalid_arrivals: HashMap<String, Instant>,
+    /// Whether the last `settle_old_slots` succeeded.
+    is_settled: bool,
+    stuck_passes: u32,
+    /// The next batch to search for partial files.
+    batch: u8,
+    searched_at: Instant,
+}
+
+impl State {
+    fn new() -> State {
+        State {
+            monitor: ClockMonitor::new(clock::timestamp(), Instant::now()),
+            claim: Claim::default(),
+            is_held: Arc::default(),
+            invalid_arrivals: HashMap::new(),
+            is_settled: false,
+            stuck_passes: 0,
+            batch: 0,
+            searched_at: Instant::now(),
+        }
+    }
+
+    async fn pass(&mut self, storage: &dyn Storage, files: &Files, quota: u64) {
+        let time = clock::timestamp();
+        let is_steady = self.monitor.is_steady(time, Instant::now());
+        let Some(store) = files.store() else { return };
+        if let Backend::Bucket(bucket) = store.backend() {
+            let registered = self.register_direct_uploads(storage, bucket, quota).await;
+            log_result("registering direct uploads", registered.map(|()| 0));
+        }
+
+        // Without a permit, the rows stay too, so that their files are deleted after an adoption.
+        let permit = self.permit(storage, files).await;
+        let now = (is_steady && permit.is_some()).then_some(time);
+        if let Some(permit) = &permit {
+            let removed = remove_expired(storage, permit, now).await;
+            report_removal(removed, &mut self.stuck_passes);
+            let removed = self.remove_invalid_arrivals(permit).await;
+            log_result("deleting direct uploads without a valid slot", removed);
+        }
+        // No slot is deleted without `now`, so more passes would only look up the same ones.
+        if now.is_some() || !self.is_settled {
+            let settled = settle_old_slots(storage, store, quota, now).await;
+            self.is_settled = settled.is_ok();
+            log_result("settling old upload slots", settled.map(|()| 0));
+        }
+        if let (Some(permit), Some(now)) = (&permit, now)
+            && self.searched_at.elapsed() >= SEARCH_INTERVAL
+        {
+            let removed = remove_partial(permit, self.batch, now).await;
+            log_result("deleting partial uploads", removed);
+            self.batch = self.batch.wrapping_add(1);
+            self.searched_at = Instant::now();
+        }
+    }
+
+    /// Renews the claim on the store, and reports if another database holds it.
+    async fn permit<'a>(&mut self, storage: &dyn Storage, files: &'a Files) -> Option<Permit<'a>> {
+        match files.hold(storage, &mut self.claim).await {
+            Ok(permit) => {
+                if self.is_held.lock().replace(true) == Some(false) {
+                    tracing::info!("this database now holds the upload store");
+                }
+                Some(permit)
+            }
+            Err(store::Error::NotHolder(why)) => {
+                if self.is_held.lock().replace(false) != Some(false) {
+                    tracing::warn!(
+                        "no uploaded files are deleted, because {why}; if this database replaces that one, run \
+                         `eider storage adopt`"
+                    );
+                }
+                None
+            }
+            Err(error) => {
+                log_result("checking who holds the upload store", Err(error.into()));
+                None
+            }
+        }
+    }
+
+    /// Registers direct uploads that nobody has downloaded yet, so that they count towards their accounts' quotas.
+    async fn register_direct_uploads(
+        &mut self,
+        storage: &dyn Storage,
+        bucket: &Bucket,
+        quota: u64,
+    ) -> Result<(), Error> {
+        let earlier = std::mem::take(&mut self.invalid_arrivals);
+        let arrivals = stream::iter(bucket.arrivals().await?);
+        let registrations = arrivals.map(|id: String| async move {
+            let slot = direct_uploads::finalize(bucket, storage, &id, quota).await;
+            (id, slot)
+        });
+        let mut registrations = std::pin::pin!(registrations.buffer_unordered(ARRIVALS_AT_ONCE));
+        let mut result = Ok(());
+        // One failure must not stop the others.
+        while let Some((id, slot)) = registrations.next().await {
+            match slot {
+                Ok(Slot::Valid) => {}
+                Ok(Slot::Invalid) => {
+                    let since = earlier.get(&id).copied().unwrap_or_else(Instant::now);
+                    self.invalid_arrivals.insert(id, since);
+                }
+                Err(error) => result = Err(Error::from(error)),
+            }
+        }
+        result
+    }
+
+    /// Deletes what clients have uploaded after their slot had expired or their account was removed.
+    async fn remove_invalid_arrivals(&self, permit: &Permit<'_>) -> Result<usize, Error> {
+        let Backend::Bucket(bucket) = permit.store().backend() else {
+            return Ok(0);
+        };
+        let mut removed = 0;
+        for (id, since) in &self.invalid_arrivals {
+            if since.elapsed() >= ARRIVAL_WAIT {
+                // An interrupted finalisation may have copied the file to its final key.
+                bucket.remove(id).await?;
+                bucket.delete_arrival(id).await?;
+                removed += 1;
+            }
+        }
+        Ok(removed)
+    }
 }
 
 /// Logs the result of `remove_expired`, and raises an alert if deletions keep failing.
@@ -136,24 +250,6 @@ fn log_result(what: &str, result: Result<usize, Error>) {
         Ok(files) => tracing::info!(files, "{what}"),
         Err(error) => tracing::warn!(%error, "{what} failed and will be retried"),
     }
-}
-
-/// Registers direct uploads that nobody has downloaded yet, so that they count towards their accounts' quotas.
-async fn register_direct_uploads(
-    storage: &dyn Storage,
-    bucket: &Bucket,
-    quota: u64,
-) -> Result<(), Error> {
-    let arrivals = stream::iter(bucket.arrivals().await?);
-    let registrations =
-        arrivals.map(async |id| direct_uploads::finalize(bucket, storage, &id, quota).await);
-    let mut registrations = std::pin::pin!(registrations.buffer_unordered(ARRIVALS_AT_ONCE));
-    let mut result = Ok(());
-    // One failure must not stop the others.
-    while let Some(registered) = registrations.next().await {
-        result = result.and(registered);
-    }
-    Ok(result?)
 }
 
 /// Deletes the rows that have no stored file and are over a day old, if the clock is trusted. A slot whose file is in the bucket
@@ -197,9 +293,10 @@ async fn settle_old_slots(
 /// cannot be deleted is skipped, and reported at the end.
 pub(crate) async fn remove_expired(
     storage: &dyn Storage,
-    store: &dyn BlobStore,
+    permit: &Permit<'_>,
     now: Option<Timestamp>,
 ) -> Result<usize, Error> {
+    let store = permit.store();
     let now = now.unwrap_or_default();
     let (mut files, mut failure) = (0, None);
     let (mut stuck, mut stuck_time) = (HashSet::new(), Duration::ZERO);
@@ -235,39 +332,23 @@ pub(crate) async fn remove_expired(
     failure.map_or(Ok(files), Err)
 }
 
-/// Among the ids with this prefix, deletes files that have no row and are over a day old, and marks rows whose file is missing.
-async fn reconcile(
-    storage: &dyn Storage,
-    store: &dyn BlobStore,
-    batch: u8,
-    now: Timestamp,
-) -> Result<usize, Error> {
+/// Deletes the partial files that a crash has left in one batch of a directory.
+async fn remove_partial(permit: &Permit<'_>, batch: u8, now: Timestamp) -> Result<usize, Error> {
+    let Backend::Directory(folder) = permit.store().backend() else {
+        return Ok(0);
+    };
     let prefix = format!("{batch:02x}");
-    // List the files first, so that a concurrent upload cannot appear as a file without a row.
-    let files = store.list(&prefix).await?;
-    let rows = storage.upload_ids(&prefix).await?;
-    let in_store: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
-    let in_database: HashSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
-    let hour_before = now.minus_seconds(HOUR_SECONDS);
-    let lost = rows.iter().filter(|(id, stored_at)| {
-        stored_at.is_some_and(|at| at < hour_before) && !in_store.contains(id.as_str())
-    });
-    let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
-    if !lost.is_empty() {
-        tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are missing from storage");
-        storage.upload_removed(&lost).await?;
-    }
+    // An upload in progress has been written to more recently.
+    let day_before = now.minus_seconds(DAY_SECONDS).to_system();
+
     let mut removed = 0;
-    let day = Duration::from_secs(DAY_SECONDS);
-    for (id, written) in &files {
-        let age = now.to_system().duration_since(*written);
-        // This includes partial files. An upload in progress has been written to more recently.
-        if !in_database.contains(id.as_str()) && age.is_ok_and(|age| age > day) {
-            store.remove(id).await?;
+    for (name, written) in folder.list(&prefix).await? {
+        if Folder::is_partial(&name) && written < day_before {
+            folder.remove(&name).await?;
             removed += 1;
         }
     }
-    Ok(removed + lost.len())
+    Ok(removed)
 }
 
 #[cfg(test)]
@@ -279,7 +360,6 @@ mod tests {
     use axum::http::{StatusCode, Uri};
     use eider_config::Secret;
     use eider_storage::{AccountId, Upload, UploadLimits, UploadPurpose};
-    use eider_uploads::store::Folder;
     use tokio::net::TcpListener;
 
     use super::super::tests::with_an_account;
@@ -308,7 +388,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn expired_and_orphaned_files_and_rows_are_deleted() {
+    async fn expired_and_partial_files_are_deleted_but_unknown_and_missing_ones_stay() {
         let (config, storage, anna) = with_an_account("eider-files").await;
         let path = config.data_directory.join("uploads");
         let folder = Folder::new(path.clone());
@@ -336,19 +416,21 @@ mod tests {
             file.unwrap().set_modified(at(1).to_system()).unwrap();
         }
         let (s, store) = (&*storage, &folder);
+        let files = Files::of(&config).unwrap();
+        let permit = files.permit(s).await.unwrap();
         assert_eq!(
-            remove_expired(s, store, None).await.unwrap(),
+            remove_expired(s, &permit, None).await.unwrap(),
             0,
             "what time is it?"
         );
-        assert_eq!(remove_expired(s, store, Some(at(30))).await.unwrap(), 1);
-        assert_eq!(reconcile(s, store, 0xab, at(30)).await.unwrap(), 0);
-        // The row aa3 has lost its file, and the files aa5 and aa5.0.part are old and have no row. aa4 and aa6 are too recent.
-        assert_eq!(reconcile(s, store, 0xaa, at(30)).await.unwrap(), 3);
+        assert_eq!(remove_expired(s, &permit, Some(at(30))).await.unwrap(), 1);
+        assert_eq!(remove_partial(&permit, 0xab, at(30)).await.unwrap(), 0);
+        assert_eq!(remove_partial(&permit, 0xaa, at(2)).await.unwrap(), 0);
+        assert_eq!(remove_partial(&permit, 0xaa, at(30)).await.unwrap(), 1);
         let mut left = folder.list("aa").await.unwrap();
         left.sort();
         let left: Vec<_> = left.iter().map(|(id, _)| id.as_str()).collect();
-        assert_eq!(left, ["aa1", "aa6"]);
+        assert_eq!(left, ["aa1", "aa5", "aa6"]);
         settle_old_slots(s, store, 9, None).await.unwrap();
         assert_eq!(storage.upload_ids("aa").await.unwrap().len(), 4);
         settle_old_slots(s, store, 9, Some(at(30))).await.unwrap();
@@ -358,6 +440,7 @@ mod tests {
             rows,
             [
                 ("aa1".to_owned(), Some(at(1))),
+                ("aa3".to_owned(), Some(at(1))),
                 ("aa4".to_owned(), Some(at(30)))
             ]
         );
@@ -369,7 +452,8 @@ mod tests {
     async fn a_file_that_cannot_be_deleted_holds_up_no_other_and_raises_an_alert() {
         let (config, storage, anna) = with_an_account("eider-stuck-files").await;
         let path = config.data_directory.join("uploads");
-        let folder = Folder::new(path.clone());
+        let files = Files::of(&config).unwrap();
+        let permit = files.permit(&*storage).await.unwrap();
         for (id, expires_at) in [("aa1", 2), ("aa2", 3)] {
             let upload = slot(anna, id, Timestamp(1), Timestamp(expires_at));
             storage.upload_reserve(&upload, LIMITS).await.unwrap();
@@ -382,7 +466,7 @@ mod tests {
 
         let (now, mut passes) = (Timestamp(9), 0);
         for _ in 0..STUCK_PASSES {
-            let removed = remove_expired(&*storage, &folder, Some(now)).await;
+            let removed = remove_expired(&*storage, &permit, Some(now)).await;
             assert!(matches!(&removed, Err(Error::Stuck { id, .. }) if id == "aa1"));
             report_removal(removed, &mut passes);
         }
