@@ -30,7 +30,7 @@ def fetch_backup(release: Release, *arguments: str) -> Path:
 
 
 def restore(release: Release, file: Path) -> None:
-    command = f'kubectl --namespace={release.namespace} exec -i eider-0 -- eider restore - < "$0"'
+    command = f'kubectl --namespace={release.namespace} exec -i eider-0 -- eider restore --adopt - < "$0"'
     run("sh", "-c", command, file)
 
 
@@ -101,12 +101,11 @@ def check_scheduled_backup(release: Release) -> None:
         messages, url = release.chat().archive(), release.chat().upload(b"another file")
         second = run_backup_job(release, "second")
         release.chat().send("after the scheduled backup")
-        release.arguments.append("--set=config.data_directory=/var/lib/eider/restored")
         enter_maintenance(release)
         assert not release.has(cron_job)
         assert re.findall(BACKUP_NAME, release.eider(0, "restore", "/backups", fails=True)) == [first, second]
     with step("one is restored beside the old data: only the later message is gone"):
-        release.eider(0, "restore", f"/backups/{second}")
+        release.eider(0, "restore", "--adopt", "--replace", f"/backups/{second}")
         leave_maintenance(release)
         assert release.chat().archive() == messages
         assert release.chat().request("GET", url) == (200, b"another file")

@@ -104,11 +104,13 @@ class NixOS(SystemdDeployment):
 
         self.back_up()
         deliver(database.password)
+        # `switch` needs the server to start, but it would refuse the empty database until the restore.
+        self.vps.type("rm /var/lib/eider/owner")
         self.switch()
         self.vps.type("systemctl stop eider")
         database.sql("DROP DATABASE eider")
         database.sql("CREATE DATABASE eider OWNER eider")
-        self.vps.type("sudo eider restore - <eider.backup; systemctl start eider")
+        self.vps.type("sudo eider restore --adopt - <eider.backup; systemctl start eider")
         database.rotate(deliver)
         # The guide asks for this, because systemd reads credentials only at the start.
         self.vps.type("systemctl restart eider")
