@@ -398,13 +398,28 @@ pub(crate) fn start_maintenance(
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
     tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
+    // Everything below that deletes by age or by number follows this pace.
+    let (publisher, pace) = watch::channel(eider_core::automatic::Pace::default());
+    let metrics = &core.parts.metrics;
+    let pacing = maintenance::pace::run(
+        storage.clone(),
+        reloader.watch(),
+        metrics.clone(),
+        publisher,
+    );
+    tasks::spawn(stop.clone().run_until_cancelled_owned(pacing));
     // Check accounts against their account sources.
-    let rechecking = core.extensions.sourced.clone().recheck();
+    let rechecking = core
+        .extensions
+        .sourced
+        .clone()
+        .recheck(pace.clone(), metrics);
     tasks::spawn(stop.clone().run_until_cancelled_owned(rechecking));
     // Close the records of file transfers that died with their server, and delete old records.
     let transfers = eider_xep::file_proxy::usage::maintain(
         storage.clone(),
         reloader.watch(),
+        pace.clone(),
         eider_base::clock::timestamp(),
     );
     tasks::spawn(stop.clone().run_until_cancelled_owned(transfers));
@@ -418,18 +433,28 @@ pub(crate) fn start_maintenance(
     let groups = core.extensions.groups.clone().run();
     tasks::spawn(stop.clone().run_until_cancelled_owned(groups));
     // Remove accounts that have awaited approval for too long.
-    let expiring = core.extensions.registration.clone().expire_pending();
+    let expiring = core
+        .extensions
+        .registration
+        .clone()
+        .expire_pending(pace.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(expiring));
     if let Some(files) = files {
         tasks::spawn(maintenance::files::run(
             storage.clone(),
             files.clone(),
             reloader.watch(),
-            core.parts.metrics.clone(),
+            pace.clone(),
+            metrics.clone(),
             stop.clone(),
         ));
     }
-    tasks::spawn(maintenance::run(storage.clone(), reloader.watch(), stop));
+    tasks::spawn(maintenance::run(
+        storage.clone(),
+        reloader.watch(),
+        pace,
+        stop,
+    ));
 }
 
 /// Opens the upload store and starts monitoring it. Returns `None` if there is no store.

@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 
 use eider_base::{clock, random, retry, tasks};
 use eider_config::Config;
+use eider_core::automatic::{AUDIT_DAYS, AUDIT_ENTRIES, Pace};
 use eider_net::access::Windows;
-use eider_storage::{AuditEntry, Error, Storage, Timestamp};
+use eider_storage::{AuditEntry, Cause, Error, Storage, Timestamp};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -130,11 +131,6 @@ fn log(entry: &AuditEntry, is_stored: bool) {
     }
 }
 
-/// The id prefix for entries created at `time`. The ids of all earlier entries sort before it.
-fn id_at(time: Timestamp) -> String {
-    format!("{:014x}", time.0.max(0))
-}
-
 /// A new entry, without a host or an outcome.
 pub fn entry(
     caller: String,
@@ -158,7 +154,11 @@ pub fn entry(
     }
     let at = clock::timestamp();
     AuditEntry {
-        id: format!("{}{:08x}", id_at(at), u32::from_ne_bytes(random::bytes())),
+        id: format!(
+            "{}{:08x}",
+            AuditEntry::id_prefix(at),
+            u32::from_ne_bytes(random::bytes())
+        ),
         at,
         host: None,
         caller,
@@ -174,7 +174,7 @@ pub fn entry(
 /// The finished entry for something that the server did by itself. Its id depends only on `at`, so every member may store it.
 pub fn server_entry(operation: &str, arguments: Value, at: Timestamp) -> AuditEntry {
     let mut entry = AuditEntry {
-        id: format!("{}00000000", id_at(at)),
+        id: format!("{}00000000", AuditEntry::id_prefix(at)),
         at,
         ..entry("server".to_owned(), "server", None, operation, arguments)
     };
@@ -324,11 +324,10 @@ fn overwrite(object: &mut Value, fields: Value) {
     }
 }
 
-/// The id below which entries have expired. `now` is `None` if the clock is not trusted, and nothing expires then.
-pub(crate) fn oldest_to_keep(config: &Config, now: Option<Timestamp>) -> String {
-    let seconds = u64::from(config.admin.audit_days) * 86_400;
-    now.map(|now| id_at(now.minus_seconds(seconds)))
-        .unwrap_or_default()
+/// The id below which entries have expired.
+pub(crate) fn oldest_to_keep(pace: &Pace) -> String {
+    let cutoff = pace.cutoff(AUDIT_DAYS);
+    cutoff.map(AuditEntry::id_prefix).unwrap_or_default()
 }
 
 /// Deletes the entries beyond `admin.audit_entries`, in steps with a pause, and returns their number. The hosts with the most
@@ -338,13 +337,16 @@ pub(crate) fn oldest_to_keep(config: &Config, now: Option<Timestamp>) -> String 
 /// If a query fails.
 pub(crate) async fn trim(
     storage: &dyn Storage,
-    config: &Config,
+    pace: &Pace,
     step: u32,
     pause: Duration,
 ) -> Result<u64, Error> {
+    let Some(limit) = pace.limit(AUDIT_ENTRIES) else {
+        return Ok(0);
+    };
     let mut counts = storage.audit_counts().await?;
     counts.sort_by_key(|(_, count)| *count);
-    let (mut capacity_left, mut dropped) = (i64::from(config.admin.audit_entries), 0);
+    let (mut capacity_left, mut dropped) = (i64::from(limit), 0);
     // Starting with the host that has the fewest entries, each keeps at most an equal share of the remaining capacity.
     for (at, (host, count)) in counts.iter().enumerate() {
         let kept = (capacity_left / (counts.len() - at) as i64).min(*count);
@@ -352,7 +354,9 @@ pub(crate) async fn trim(
         let mut excess = count - kept;
         while excess > 0 {
             let rows = excess.min(i64::from(step));
-            dropped += storage.audit_drop(host.as_deref(), rows as u32).await?;
+            dropped += storage
+                .audit_drop(host.as_deref(), rows as u32, Cause::Rule(AUDIT_ENTRIES))
+                .await?;
             excess -= rows;
             sleep(pause).await;
         }
@@ -380,7 +384,7 @@ mod tests {
         // By default, entries are kept for 365 days.
         for (days, is_kept) in [(None, true), (Some(364), true), (Some(366), false)] {
             let now = days.map(|days| crate::grant::later(entry.at, days * 86_400));
-            let oldest = oldest_to_keep(&config, now);
+            let oldest = oldest_to_keep(&Pace::configured(&config, now));
             assert_eq!(entry.id >= oldest, is_kept, "{days:?}");
         }
     }

@@ -10,6 +10,7 @@ pub(crate) mod certificates;
 pub(crate) mod cluster;
 pub mod configuration;
 pub(crate) mod database;
+mod decisions;
 mod disk;
 pub mod dns;
 mod file_proxy;
@@ -53,6 +54,7 @@ pub fn kinds() -> Vec<&'static Kind> {
         web::KINDS,
         uploads::KINDS,
         stores::KINDS,
+        decisions::KINDS,
         calls::KINDS,
         file_proxy::KINDS,
         push::KINDS,

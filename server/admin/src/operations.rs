@@ -78,6 +78,7 @@ mod context;
 pub mod conversations;
 pub mod custom;
 mod declaration;
+pub mod deletions;
 pub mod devices;
 pub mod erasure;
 pub mod export;
@@ -173,6 +174,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         rebind::OPERATIONS,
         spreadsheets::OPERATIONS,
         stores::OPERATIONS,
+        deletions::OPERATIONS,
         strangers::OPERATIONS,
         tokens::OPERATIONS,
         transfers::OPERATIONS,

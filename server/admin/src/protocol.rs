@@ -352,6 +352,9 @@ pub struct Reloaded {
     /// The configuration file that the server read, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// The deletions that wait for a confirmation, if the changed options cause any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
 }
 
 /// One table of the database.

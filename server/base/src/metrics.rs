@@ -348,6 +348,12 @@ metrics! {
     pub upload_store_up: Sampled = sampled(&[]) => Min,
     /// 1 if this database holds the upload store, and 0 if its deletions wait for an adoption. Only the keeper reports this.
     pub upload_store_held: Sampled = sampled(&[]) => Min,
+    /// About how many messages, files and other records would be deleted by the large steps that wait. Only the keeper reports this.
+    pub deletions_waiting: Sampled = sampled(&[]) => Max,
+    /// Accounts that have been absent from their source, or expired there, for less than seven days. Only the keeper reports this.
+    pub source_suspended_accounts: Sampled = sampled(&["host"]) => Max,
+    /// All accounts of a host that has such accounts.
+    pub source_host_accounts: Sampled = sampled(&["host"]) => Max,
     /// 1 for each API token that is in the last tenth of its lifetime, or its last 14 days if that is less.
     pub token_expiring: Sampled = sampled(&["token"]) => Max,
     /// 1 if an archive database responds and has all messages that were moved to it, otherwise 0.

@@ -86,6 +86,9 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
             eider_config::key_list(&reloaded.restart)
         ));
     }
+    if let Some(waiting) = &reloaded.waiting {
+        output::line(waiting);
+    }
     for finding in &reloaded.findings {
         output::line(format_args!("problem: {finding}"));
     }

@@ -1,5 +1,5 @@
-//! `eider storage`: verifies, salvages or copies all data, adopts the stores beside the database, or accepts a restored
-//! PostgreSQL server.
+//! `eider storage`: verifies, salvages or copies all data, adopts the stores beside the database, confirms large deletions, or
+//! accepts a restored PostgreSQL server.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use eider_admin::commands::new_file;
 use eider_admin::directory_owner;
+use eider_admin::operations::deletions::DeletionsConfirm;
 use eider_admin::operations::integrity::DatabaseVerify;
 use eider_admin::operations::stores::StorageAdopt;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
@@ -56,6 +57,14 @@ pub enum Storage {
         #[arg(long)]
         new: bool,
     },
+    /// Start the deletions that wait after a lower retention or quota, an import, or a step of the clock
+    ///
+    /// Without this command, they start after the server has run for 72 hours. Check the options and the clock first.
+    ConfirmDeletions {
+        /// Only show what waits
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Accept a restored PostgreSQL server that Eider refuses as an old primary
     ///
     /// Eider forgets the promotions that it has seen, for all databases. Run this on each machine, and restart Eider. If the
@@ -69,6 +78,7 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
         Storage::Verify => verify(global).await,
         Storage::Salvage { file } => salvage(global, file).await,
         Storage::Adopt { new } => adopt(global, new).await,
+        Storage::ConfirmDeletions { dry_run } => confirm_deletions(global, dry_run).await,
         Storage::AcceptRestore => accept_restore(global),
     }
 }
@@ -102,6 +112,19 @@ async fn adopt(global: &Global, new: bool) -> Result<(), Failure> {
         format!("this database now holds {}", stores.join(", "))
     };
     output::result(global, &adopted, summary);
+    Ok(())
+}
+
+async fn confirm_deletions(global: &Global, dry_run: bool) -> Result<(), Failure> {
+    let waiting = ask(global, DeletionsConfirm { dry_run }).await?;
+    let summary = if waiting.steps.is_empty() {
+        "no deletions wait".to_owned()
+    } else if dry_run {
+        waiting.to_string()
+    } else {
+        format!("confirmed: {}", waiting.summary())
+    };
+    output::result(global, &waiting, summary);
     Ok(())
 }
 

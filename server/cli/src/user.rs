@@ -16,7 +16,7 @@ use eider_admin::operations::devices::UserRevokeTokens;
 use eider_admin::operations::invitations::{InvitationReset, UserRelease};
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::users::{
-    UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
+    FormerRoom, UserAdd, UserEnable, UserPasswd, UserRemove, UserSet, UserShow,
 };
 use eider_admin::protocol::{AccountInfo, Count, Failure, FailureKind};
 
@@ -280,9 +280,25 @@ async fn remove(global: &Global, accounts: Accounts, retract: bool) -> Result<()
             account,
             withdraw_messages: retract.then_some(true),
         };
-        ask(global, request).await
+        let removed = ask(global, request).await?;
+        name_rooms(&removed.rooms);
+        Ok::<Count, Failure>(Count {
+            count: removed.count,
+        })
     };
     accounts.each(global, done, change).await
+}
+
+/// Says what has become of the rooms that have lost their last owner.
+fn name_rooms(rooms: &[FormerRoom]) {
+    for FormerRoom { room, owner } in rooms {
+        match owner {
+            Some(owner) => output::note(format_args!("{room} is now owned by its admin {owner}")),
+            None => output::warn(format_args!(
+                "{room} has no owner now; name one with: eider room set {room} --owner ACCOUNT"
+            )),
+        }
+    }
 }
 
 /// Disables an account and retracts its messages in rooms. This precedes the removal, so that an interrupted command can be

@@ -16,16 +16,19 @@ section! {
         /// Maximum size of one file.
         #[option(counted_per_item)]
         pub file_max_bytes: u64 = 100 << 20,
-        /// Maximum total size of an account's files. The oldest files sent in messages are deleted to make room for new ones.
+        /// Maximum total size of an account's files. A file that does not fit is refused, unless `evict_oldest` applies.
         #[option(counted_per_cluster)]
         pub quota_bytes: u64 = 1 << 30,
+        /// Whether an account's oldest files sent in messages are deleted to make room for new ones, without a warning. If unset,
+        /// they are deleted only if the installation had uploads before version 0.6.
+        pub evict_oldest: Option<bool> = None,
         /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
         #[option(counted_per_cluster)]
         pub lasting_quota_bytes: u64 = 50 << 20,
         /// Maximum files that an account may upload in 24 hours.
         #[option(counted_per_cluster)]
         pub files_per_day: u32 = 1_000,
-        /// Days after which files sent in messages are deleted. 0 keeps them until the quota needs the space.
+        /// Days after which files sent in messages are deleted. 0 keeps them, unless `evict_oldest` applies.
         pub message_days: u32 = 0,
         /// Days after which profile files, such as avatars, are deleted. 0 keeps them as long as the account exists.
         pub profile_days: u32 = 0,

@@ -180,7 +180,8 @@ impl Task {
                 let Ok(versions) = versions else {
                     return;
                 };
-                retractions.push((announcement, room.redaction_for(&versions, &retracted)));
+                let redaction = room.redaction_for(&versions, &retracted);
+                retractions.push((announcement, redaction.with_files(&row.peer, &versions)));
             }
         }
         let mut commits = Vec::new();

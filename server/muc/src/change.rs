@@ -64,6 +64,8 @@ pub struct RankChanges {
     pub then: Vec<Effect>,
     /// Whether `by` is a request of MUC/Sub, which an effect in `then` answers.
     pub is_subscription: bool,
+    /// Whether the last owner unregisters, so that an admin has to be added as her successor.
+    pub needs_successor: bool,
 }
 
 /// A change to apply in memory once it has been stored.

@@ -17,6 +17,9 @@ use crate::config::RoomConfig;
 use crate::room::{Effect, Effects, Incoming, Notification, Room};
 use crate::{nick, refuse};
 
+/// Stands for the nickname of an inviter who is not an occupant.
+const ANONYMOUS: &str = "(anonymous)";
+
 impl RoomConfig {
     /// The lowest affiliation that may invite.
     pub(crate) fn affiliation_to_invite(&self) -> Affiliation {
@@ -118,7 +121,7 @@ impl Room {
                 };
                 ranks.affiliations.push(member.stored(account.as_str()));
             }
-            let x = invite.to_element("invite", from, self.config.password.as_deref());
+            let x = invite.to_element("invite", &from, self.config.password.as_deref());
             let invitation =
                 self.notification(invite.jid.clone(), input.stanza.id().as_deref(), &x.into());
             ranks.then.push(Effect::Post(Box::new(Notification {
@@ -138,13 +141,13 @@ impl Room {
         Ok(())
     }
 
-    /// The inviter's address as the invitee sees it. A room that hides real JIDs shows the occupant JID, or its own address if
-    /// the inviter is not an occupant.
-    fn inviter<'a>(&'a self, by: &'a Incoming) -> &'a str {
+    /// The inviter's address as the invitee sees it. A room that hides real JIDs shows the occupant JID, or a placeholder
+    /// if the inviter is not an occupant. The room's own address stands for an administrator, whom clients may trust.
+    fn inviter(&self, by: &Incoming) -> String {
         match self.occupants.of(by.from.key) {
-            _ if self.config.shows_jids => by.from.bare.as_str(),
-            Some(occupant) => occupant.jid.as_str(),
-            None => self.jid.as_str(),
+            _ if self.config.shows_jids => by.from.bare.as_str().to_owned(),
+            Some(occupant) => occupant.jid.as_str().to_owned(),
+            None => format!("{}/{ANONYMOUS}", self.jid),
         }
     }
 
@@ -161,7 +164,7 @@ impl Room {
         }
         let inviter = declined.jid.bare();
         let occupant = match declined.jid.resource() {
-            Some(nick) if inviter == self.jid => {
+            Some(nick) if inviter == self.jid && nick != ANONYMOUS => {
                 nick::key(nick).and_then(|key| self.occupants.get(&key))
             }
             _ => None,

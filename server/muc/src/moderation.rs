@@ -7,6 +7,7 @@
 
 use eider_base::errors::storage_error;
 use eider_base::tasks;
+use eider_core::messages::file_use;
 use eider_core::messages::recent::RecentMessages;
 use eider_core::messages::versions::{self, Version};
 use eider_core::messages::writer::Stored;
@@ -15,6 +16,7 @@ use eider_storage::{
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::Role;
 use eider_xmpp::payload::retraction::{self, Moderated};
@@ -82,6 +84,23 @@ pub struct Redaction {
     ids: Vec<String>,
     /// The elements of each tombstone.
     retracted: Vec<Fragment>,
+    /// The writer of a moderated message, and the ids of the files that may be deleted with it.
+    files: Option<(BareJid, Vec<String>)>,
+}
+
+impl Redaction {
+    /// Also deletes the writer's uploads in these versions of a message. A writer who retracts asks for that herself.
+    pub(crate) fn with_files(mut self, writer: &str, versions: &[(Position, Stanza)]) -> Redaction {
+        let ids = Vec::from_iter(
+            versions
+                .iter()
+                .flat_map(|(_, message)| file_use::ids_in(message)),
+        );
+        if !ids.is_empty() {
+            self.files = BareJid::parse(writer).ok().map(|writer| (writer, ids));
+        }
+        self
+    }
 }
 
 impl Room {
@@ -107,6 +126,7 @@ impl Room {
             tombstones: tombstones.collect(),
             ids: versions.iter().map(id).collect(),
             retracted: retracted.to_vec(),
+            files: None,
         }
     }
 
@@ -240,11 +260,32 @@ impl Task {
 
     /// Applies a stored retraction to the history. If the commit failed, lets the sender retry without waiting for slow mode.
     pub(crate) fn after_commit(&mut self, committing: &Committing, is_stored: bool) {
+        if is_stored {
+            self.delete_files(&committing.redaction);
+        }
         match self.room() {
             Some(room) if is_stored => room.replace_in_history(&committing.redaction),
             Some(room) => room.reset_slow_mode(&committing.stanza),
             None => {}
         }
+    }
+
+    /// Deletes the files of a moderated message in the background.
+    fn delete_files(&self, redaction: &Redaction) {
+        let (RoomState::Room(room), Some((writer, ids))) = (&self.state, redaction.files.clone())
+        else {
+            return;
+        };
+        let (room, storage) = (room.id(), self.shared.storage.clone());
+        let config = self.shared.config.borrow().clone();
+        tasks::spawn(async move {
+            for id in ids {
+                let deleted = file_use::delete_moderated(&*storage, &config, room, &writer, &id);
+                if let Err(error) = deleted.await {
+                    tracing::warn!(%error, %writer, "cannot delete the file of a moderated message");
+                }
+            }
+        });
     }
 
     /// Checks a retraction and builds its tombstones. There are none if the message no longer exists.
@@ -307,7 +348,11 @@ impl Task {
             None if message.has("retracted", ns::RETRACTION) => Vec::new(),
             None => vec![(position, message)],
         };
-        Ok(room.redaction_for(&versions, &retraction.retracted))
+        let redaction = room.redaction_for(&versions, &retraction.retracted);
+        Ok(match row {
+            Some(row) if retraction.is_moderated => redaction.with_files(&row.peer, &versions),
+            _ => redaction,
+        })
     }
 
     pub(crate) async fn versions_to_retract(

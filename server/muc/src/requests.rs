@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use eider_core::account::succession::successor;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -70,7 +69,7 @@ impl Room {
         Ok(())
     }
 
-    /// Ends the requester's affiliation. The last owner leaves the room to an admin or a member.
+    /// Ends the requester's affiliation. The last owner leaves the room to an admin, whom `Task::add_successor` chooses.
     fn unregister(&self, input: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         let account = &input.from.bare;
         // The room of a shared group is its own owner. The group gives each membership only once, so there would be no way back.
@@ -82,19 +81,9 @@ impl Room {
         }
 
         let own = Entry::unaffiliated(self.affiliations.get(account.as_str()));
-        let mut rows = vec![own.stored(account.as_str())];
-        if self.affiliations.would_lose_last_owner(&rows) {
-            let admins = self.affiliations.list(Affiliation::Admin);
-            let others = admins.chain(self.affiliations.list(Affiliation::Member));
-            let others = Vec::from_iter(others.map(|(jid, entry)| entry.stored(jid)));
-            let owner = successor(&others, account.domain()).ok_or_else(|| {
-                let text = "a room must keep at least one owner; add another, or destroy the room";
-                refuse(StanzaCondition::Conflict).text(text)
-            })?;
-            rows.insert(0, owner);
-        }
-
+        let rows = vec![own.stored(account.as_str())];
         let ranks = RankChanges {
+            needs_successor: self.affiliations.would_lose_last_owner(&rows),
             affiliations: rows.clone(),
             by: Some(input.clone()),
             ..RankChanges::default()

@@ -4,10 +4,11 @@
 use eider_base::errors::storage_error;
 use eider_base::fault;
 use eider_base::fault::Point;
+use eider_core::account::succession;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
-use eider_storage::{AccountId, ArchiveRetention};
+use eider_storage::{AccountId, ArchiveRetention, Cause};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
@@ -80,6 +81,36 @@ impl Task {
         self.apply(Event::Committed(stanza, None))
     }
 
+    /// Adds the next owner to the change with which the last one unregisters, and returns her address.
+    async fn add_successor(
+        &self,
+        room: &Room,
+        change: &mut Change,
+        update: &mut Update,
+    ) -> Result<Option<String>, StanzaError> {
+        let (Update::RankChanges(ranks), Change::Set(_, rows)) = (update, change) else {
+            return Ok(None);
+        };
+        let Some(by) = ranks.by.as_ref().filter(|_| ranks.needs_successor) else {
+            return Ok(None);
+        };
+        let host = by.from.bare.domain().to_owned();
+        let admins = Vec::from_iter(
+            room.affiliations
+                .list(Affiliation::Admin)
+                .map(|(jid, entry)| entry.stored(jid)),
+        );
+        let config = self.shared.config.borrow().clone();
+        let found = succession::successor(&*self.shared.storage, &config, &admins, &host).await;
+        let Some(owner) = found.map_err(|error| storage_error(&error))? else {
+            let text = "a room must keep at least one owner; add another, or destroy the room";
+            return Err(refuse(StanzaCondition::Conflict).text(text));
+        };
+        rows.insert(0, owner.clone());
+        ranks.affiliations.insert(0, owner.clone());
+        Ok(Some(owner.jid))
+    }
+
     /// Runs the checks of a change that the state machine cannot, because they read accounts: whether the requester may add these
     /// members, subscribe, register, and reserve these nicknames.
     async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
@@ -140,7 +171,7 @@ impl Task {
             Change::Destroy(gone) => {
                 let events = room_members::destroyed(storage, &config, &self.jid).await?;
                 storage
-                    .room_destroy(id, gone.as_ref(), &events)
+                    .room_destroy(id, gone.as_ref(), &events, Cause::Consequence)
                     .await
                     .map(drop)
             }
@@ -152,18 +183,39 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return Effects::default();
         };
-        if let Err(error) = Box::pin(self.check_change(room, &mut update)).await {
-            let mut out = Effects::default();
-            if let Some(by) = update.by() {
-                out.refuse(by, &error);
+        let checked = Box::pin(async {
+            let successor = self.add_successor(room, &mut change, &mut update).await?;
+            self.check_change(room, &mut update)
+                .await
+                .map(|()| successor)
+        })
+        .await;
+        let successor = match checked {
+            Ok(successor) => successor,
+            Err(error) => {
+                let mut out = Effects::default();
+                if let Some(by) = update.by() {
+                    out.refuse(by, &error);
+                }
+                return out;
             }
-            return out;
-        }
+        };
         // Also ends the subscriptions that the change rules out, and records the archive position at which memberships begin.
         room.complete(&mut change, &mut update);
         let stored = self.write(room.id(), &change).await;
         let Err(error) = stored else {
             fault::reached(Point::RoomChanged);
+            if let Some(owner) = successor {
+                let config = self.shared.config.borrow().clone();
+                let storage = &*self.shared.storage;
+                Box::pin(succession::record_succession(
+                    storage,
+                    &config,
+                    &self.jid,
+                    Some(&owner),
+                ))
+                .await;
+            }
             return self.apply(Event::Stored(update));
         };
         if matches!(error, eider_storage::Error::Unknown(_)) {
@@ -193,7 +245,14 @@ impl Task {
         let storage = &self.shared.storage;
         let mut more = true;
         while more {
-            let step = storage.archive_retain(room.id(), keep, TRIM_ROWS).await;
+            let step = storage
+                .archive_retain(
+                    room.id(),
+                    keep,
+                    TRIM_ROWS,
+                    Cause::Rule("muc#roomconfig_enablearchiving"),
+                )
+                .await;
             more = step.is_ok_and(|step| step.more);
         }
         self.since_trim = 0;

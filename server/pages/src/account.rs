@@ -32,8 +32,8 @@ use crate::request::{Form, Visitor};
 use crate::sign_in::SignInCookie;
 use crate::ticket::Ticket;
 use crate::{
-    Pages, chat, device_passwords, devices, download, invite, layout, omemo_devices, sign_in,
-    user_search,
+    Pages, chat, device_passwords, devices, download, files, invite, layout, omemo_devices,
+    sign_in, user_search,
 };
 
 /// The name of the device passwords that sign-ins to the web client create.
@@ -137,6 +137,10 @@ pub async fn submit(
         "revoke" => session.revoke(form.get("client")).await,
         "delete_key" => {
             omemo_devices::delete(&pages, texts, &session.account, form.get("device")).await
+        }
+        "delete_file" => {
+            let deleted = files::delete(&pages, texts, session.record.id, form.get("file")).await;
+            deleted.map_err(|error| Problem::unavailable(texts, &error))
         }
         "add_password" => session.add_password(form.get("name")).await,
         "password" => match session.change_password(&form).await {
@@ -511,6 +515,11 @@ impl<'a> Session<'a> {
         match self.devices().await {
             Ok(devices) => parts.push(devices),
             Err(failure) => problem = problem.or(Some(failure)),
+        }
+        let form = |fields: Html| self.form("delete_file", fields, &texts.delete_file);
+        match files::list(self.pages, texts, self.record.id, form).await {
+            Ok(list) => parts.push(list),
+            Err(error) => problem = problem.or(Some(Problem::unavailable(texts, &error))),
         }
         let form = |fields: Html, button: &str| self.form("search", fields, button);
         match user_search::show(self.pages, texts, &self.account, form).await {

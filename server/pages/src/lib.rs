@@ -9,6 +9,7 @@ mod chat;
 mod device_passwords;
 mod devices;
 mod download;
+mod files;
 mod html;
 mod invite;
 mod language;

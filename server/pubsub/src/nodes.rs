@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use eider_storage::{PubsubExtraChanges, PubsubMove};
+use eider_storage::{Cause, PubsubExtraChanges, PubsubMove};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -81,7 +81,9 @@ impl Engine {
         };
         if moved.is_err() {
             let service = call.service.as_str();
-            self.storage.pubsub_delete(service, node.id, None).await?;
+            self.storage
+                .pubsub_delete(service, node.id, None, Cause::Request)
+                .await?;
         }
         moved
     }
@@ -246,9 +248,12 @@ impl Engine {
             message(call, &node.config, deleted)
         });
         let to_queue = queued(call, &node.config, notification.as_ref());
-        let deleted =
-            self.storage
-                .pubsub_delete(call.service.as_str(), node.id, to_queue.as_deref());
+        let deleted = self.storage.pubsub_delete(
+            call.service.as_str(),
+            node.id,
+            to_queue.as_deref(),
+            Cause::Request,
+        );
         if !deleted.await? {
             return Err(Problem::NotFound);
         }

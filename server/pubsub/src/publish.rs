@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eider_storage::{
-    PublishConditions, PubsubItem, PubsubNotifications, PubsubRetention, Retraction,
+    Cause, PublishConditions, PubsubItem, PubsubNotifications, PubsubRetention, Retraction,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -352,7 +352,12 @@ impl Engine {
         });
         let to_queue = queued(call, &node.config, notification.as_ref());
         self.storage
-            .pubsub_purge(call.service.as_str(), node.id, to_queue.as_deref())
+            .pubsub_purge(
+                call.service.as_str(),
+                node.id,
+                to_queue.as_deref(),
+                Cause::Request,
+            )
             .await?;
         let mut answer = Answer::default();
         if let Some(notification) = notification {

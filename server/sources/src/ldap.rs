@@ -150,6 +150,7 @@ impl Directory {
             id: identity::id(&entry),
             password_version: identity::password_version(&entry),
             may_be_locked: identity::may_be_locked(&entry),
+            is_expired: disabled_by.is_some_and(status::is_expiry),
             names: self.names_of(&entry),
             details: Some(Box::new(details)),
             is_admin,

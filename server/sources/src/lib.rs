@@ -57,6 +57,8 @@ pub struct Person {
     pub password_version: String,
     /// Whether the source shows a lockout that can expire without a change of `password_version`.
     pub may_be_locked: bool,
+    /// Whether the user is disabled because a date has passed, which depends on this server's clock.
+    pub is_expired: bool,
     /// The full name, if the source has one.
     pub display_name: Option<String>,
     /// The user names of a directory's entry, the preferred one first. The person may have an account under only one of them.

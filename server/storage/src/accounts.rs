@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 
 use crate::{
-    AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Error,
-    HookEvent, MissingKeyCount, StatusUpdate, Timestamp, Watermark,
+    AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Cause,
+    Error, HookEvent, MissingKeyCount, StatusUpdate, Timestamp, Watermark,
 };
 
 /// The text of [`Error::Full`] if a host has its maximum number of accounts.
@@ -163,7 +163,12 @@ pub trait Accounts: Sync {
 
     /// Removes the account with its roster, archive, debts, preferences, PEP nodes and saved sessions. Returns false if it does not
     /// exist. The archive is deleted last, in steps; [`crate::Maintenance::sweep`] finishes an interrupted deletion.
-    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;
+    async fn account_remove(
+        &self,
+        id: AccountId,
+        events: &[HookEvent],
+        cause: Cause,
+    ) -> Result<bool, Error>;
 
     /// Lists at most `limit` accounts of a host in localpart order, starting after `after`. With `search`, the localpart must
     /// contain that text.

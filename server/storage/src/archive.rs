@@ -14,7 +14,8 @@ use bytes::Bytes;
 
 use crate::clock_steps::ClockSteps;
 use crate::{
-    AccountId, ArchiveDatabases, Error, HookEvent, OutboxCleared, OutboxRow, PushDue, Timestamp,
+    AccountId, ArchiveDatabases, Cause, Error, HookEvent, OutboxCleared, OutboxRow, PushDue,
+    Timestamp,
 };
 
 /// A place in an owner's archive. Starts at 1; 0 means "no row" ([`Archive::archive_commit`]).
@@ -510,6 +511,7 @@ pub trait Archive: Sync {
         owner: AccountId,
         retention: ArchiveRetention,
         limit: u32,
+        cause: Cause,
     ) -> Result<Retained, Error>;
 
     /// Deletes up to `limit` unarchived rows at or below their account's watermark, starting with the account `from`. A shared

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::sql::{Row, Sql, Workload, statement};
-use crate::{Error, Timestamp};
+use crate::{Cause, Error, Timestamp};
 
 /// One entry of the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +23,13 @@ pub struct AuditEntry {
     /// `None` until the operation has finished.
     pub outcome: Option<String>,
     pub detail: Option<String>,
+}
+
+impl AuditEntry {
+    /// The beginning of the ids of entries from this time. The ids of all earlier entries sort before it.
+    pub fn id_prefix(time: Timestamp) -> String {
+        format!("{:014x}", time.0.max(0))
+    }
 }
 
 #[async_trait]
@@ -74,7 +81,12 @@ pub trait Audit: Sql {
     }
 
     /// Deletes the `count` oldest entries of a host or of the whole server, and returns their number.
-    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error> {
+    async fn audit_drop(
+        &self,
+        host: Option<&str>,
+        count: u32,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         // Two statements, so that each uses the index.
         let oldest = match host {
             Some(host) => statement!(
@@ -91,7 +103,7 @@ pub trait Audit: Sql {
     }
 
     /// Deletes at most `limit` entries with ids below `before`, and returns their number.
-    async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error> {
+    async fn audit_sweep(&self, before: &str, limit: u32, _cause: Cause) -> Result<u64, Error> {
         let sql = "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE id < $1 ORDER BY id LIMIT $2)";
         self.execute(statement!(sql, before, limit)).await
     }

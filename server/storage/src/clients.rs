@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use crate::codec::encode_credentials;
 use crate::sql::{Dialect, Row, Sql, Transaction, statement};
 use crate::{
-    AccountId, Credentials, DevicePassword, Error, MissingKeys, Timestamp, device_passwords,
+    AccountId, Cause, Credentials, DevicePassword, Error, MissingKeys, Timestamp, device_passwords,
 };
 
 /// One installation of a client. Texts that are not known are empty.
@@ -115,14 +115,24 @@ pub trait Clients: Sql {
     ) -> Result<Option<String>, Error>;
 
     /// Deletes a client, and returns its resource.
-    async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error> {
+    async fn client_remove(
+        &self,
+        account: AccountId,
+        id: &str,
+        _cause: Cause,
+    ) -> Result<Option<String>, Error> {
         let sql = "DELETE FROM client WHERE account = $1 AND id = $2 RETURNING resource";
         let rows = self.execute_returning(statement!(sql, account, id)).await?;
         rows.first(|row| row.get(0))
     }
 
     /// Deletes at most `limit` clients that were last seen before this time. Returns their number.
-    async fn clients_forget(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+    async fn clients_forget(
+        &self,
+        before: Timestamp,
+        limit: u32,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         // On PostgreSQL, a client can log in between the subquery and the deletion.
         let recheck = match self.dialect() {
             Dialect::Sqlite => "",

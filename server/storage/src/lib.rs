@@ -13,10 +13,12 @@ mod access;
 mod account_status;
 mod account_table;
 mod accounts;
+mod ageing;
 mod archive;
 mod audit;
 mod backup_file;
 mod captchas;
+mod cause;
 mod clients;
 mod clock_steps;
 mod codec;
@@ -83,6 +85,7 @@ pub use account_table::{AccountRow, AccountTable};
 pub use accounts::{
     AccountSummary, Accounts, Credentials, HOST_ACCOUNTS, LastActivity, LoginRecord, ScramKeys,
 };
+pub use ageing::{Aged, Ageing};
 pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, ArchivedRow, Commit,
     CommitError, DEBT_SCAN_ROWS_MAX, DebtCleanup, DebtPage, DebtTotal, DebtTotals, Direction,
@@ -92,6 +95,7 @@ pub use archive::{
 pub use audit::{Audit, AuditEntry};
 pub use backup_file::{BackupFile, backup_meta, open_uncached};
 pub use captchas::Captchas;
+pub use cause::Cause;
 pub use clients::{ClientRecord, Clients};
 pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use conversations::{ArchiveHead, Conversations, Window};
@@ -168,6 +172,7 @@ pub use words::is_unspaced;
 pub trait Storage:
     Accounts
     + AdminAccess
+    + Ageing
     + Audit
     + Roster
     + Archive

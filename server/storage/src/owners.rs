@@ -123,6 +123,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("copied_from"),
     MetaKey::of_server("damage"),
     MetaKey::of_server("decoy_key"),
+    MetaKey::of_server("deletion_pace"),
     MetaKey::of_server("dialback_secrets"),
     MetaKey::of_server("erasures_version"),
     MetaKey::of_server("host_erased/"),

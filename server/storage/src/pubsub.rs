@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Error, PubsubMove, Timestamp};
+use crate::{Cause, Error, PubsubMove, Timestamp};
 
 /// A pubsub node and its configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -179,6 +179,7 @@ pub trait Pubsub {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        cause: Cause,
     ) -> Result<bool, Error>;
 
     /// Stores an item and applies the node's retention limits, in one transaction. An item with the same id is replaced. Returns
@@ -203,7 +204,13 @@ pub trait Pubsub {
     async fn pubsub_expiring(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error>;
 
     /// Deletes up to `limit` expired items of a node, oldest first, and returns their number.
-    async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error>;
+    async fn pubsub_expire(
+        &self,
+        node: i64,
+        limit: u32,
+        now: Timestamp,
+        cause: Cause,
+    ) -> Result<u64, Error>;
 
     /// The newest `limit` items, in the order of their publication.
     async fn pubsub_items(
@@ -257,6 +264,7 @@ pub trait Pubsub {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        cause: Cause,
     ) -> Result<u64, Error>;
 
     /// Adds a subscription, keyed by node, JID and subid. Returns `Conflict` if it exists or the node does not, and `Full` if the

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use crate::sql::{Dialect, Row, Sql, Transaction, statement};
 use crate::values::{joined, split};
-use crate::{Error, HookEvent, Timestamp};
+use crate::{Cause, Error, HookEvent, Timestamp};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
@@ -156,6 +156,7 @@ pub trait Reports: Sql {
         host: &str,
         before: Timestamp,
         limit: u32,
+        _cause: Cause,
     ) -> Result<u64, Error> {
         let sql = "DELETE FROM reported_message WHERE (report, stanza_id) IN
                    (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND (at < $2 OR EXISTS

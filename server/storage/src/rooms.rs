@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::sql::{Row, Sql, statement};
-use crate::{AccountId, Error, HookEvent, Position, Timestamp};
+use crate::sql::{Row, Sql, Workload, statement};
+use crate::{AccountId, Cause, Error, HookEvent, Position, Timestamp};
 
 /// What a room's owners have set, and its subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -279,6 +279,7 @@ pub trait Rooms: Sql {
         room: AccountId,
         gone: Option<&RoomGone>,
         events: &[HookEvent],
+        cause: Cause,
     ) -> Result<bool, Error>;
 
     /// Replaces the stored occupants.
@@ -346,6 +347,15 @@ pub trait Rooms: Sql {
         );
         let rows = self.select(statement!(sql, domain, rooms)).await?;
         rows.all(|row| Ok((row.get(0)?, read_affiliation(row)?)))
+    }
+
+    /// The names of a service's persistent rooms that have no owner, at most `limit`.
+    async fn room_list_ownerless(&self, service: &str, limit: u32) -> Result<Vec<String>, Error> {
+        let sql = "SELECT name FROM room r WHERE service = $1 AND persistent <> 0 AND NOT EXISTS
+                   (SELECT 1 FROM room_affiliation a WHERE a.room = r.id AND a.affiliation = 'owner') ORDER BY name LIMIT $2";
+        let query = statement!(sql, service, limit);
+        let rows = self.select_as(Workload::Maintenance, query).await?;
+        rows.all(|row| row.get(0))
     }
 
     /// The row of one JID in one room.

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::sql::{Row, Sql, Transaction, Workload, statement};
-use crate::{Error, owners};
+use crate::{Cause, Error, owners};
 
 /// The entry in `meta` with the version of the list.
 pub const HOSTS_VERSION_KEY: &str = "hosts_version";
@@ -86,7 +86,7 @@ pub trait StoredHosts: Sql {
 
     /// Deletes a host's rows that do not go with its accounts, rooms and nodes, as the tables declare them, and its counter if that
     /// is 0. It deletes at most `limit` rows of each kind, and returns their number.
-    async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error> {
+    async fn host_erase_step(&self, host: &str, limit: u32, _cause: Cause) -> Result<u64, Error> {
         let mut texts = owners::on_host_erasure("$1", "$2", self.dialect().find());
         // Triggers derive this table from the accounts, so it is not among the declared ones.
         let counter = "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = $1 AND accounts = 0 LIMIT $2)";

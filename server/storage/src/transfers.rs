@@ -6,7 +6,7 @@
 use async_trait::async_trait;
 
 use crate::sql::{Row, Sql, Transaction, statement};
-use crate::{Error, HookEvent, Timestamp};
+use crate::{Cause, Error, HookEvent, Timestamp};
 
 /// A reservation takes at most half of what is left of a quota, so that other transfers can run too. If half is less than this,
 /// it may take up to this many of the bytes that are left.
@@ -135,6 +135,7 @@ pub trait Transfers: Sql {
         before: Timestamp,
         month: i64,
         limit: u32,
+        _cause: Cause,
     ) -> Result<u64, Error> {
         let records = "DELETE FROM transfer WHERE id IN
                        (SELECT id FROM transfer WHERE started_at < $1 AND outcome IS NOT NULL LIMIT $2)";

@@ -1,12 +1,12 @@
 //! XEP-0363: records of uploaded files, with their owners and expiry times. The contents are not stored in the database.
 //!
-//! If an account exceeds its quota, its oldest message and ephemeral files are *evicted*: they expire at once, and maintenance
-//! deletes them later.
+//! A file is deleted by making it expire at the time 0; maintenance deletes its content later. The operator can choose that an
+//! account which exceeds its quota has its oldest message and ephemeral files deleted in this way: they are *evicted*.
 
 use async_trait::async_trait;
 
 use crate::sql::{Sql, Transaction, Workload, statement};
-use crate::{AccountId, Error, Timestamp};
+use crate::{AccountId, Cause, Error, Timestamp};
 
 /// How long an upload slot counts towards the quota before its file arrives.
 pub const UPLOAD_SLOT_SECONDS: u64 = 300;
@@ -53,6 +53,8 @@ pub struct UploadLimits {
     pub lasting_bytes_max: u64,
     /// Bytes of all files of the account's host.
     pub host_bytes_max: Option<u64>,
+    /// Whether older files make room for a new one.
+    pub evicts: bool,
 }
 
 /// The result of a request for an upload slot.
@@ -61,6 +63,8 @@ pub enum Reserved {
     Yes,
     /// The account has reached its daily limit, and may retry at this time.
     NotBefore(Timestamp),
+    /// The file does not fit beside the account's others, which have this many bytes. Only without eviction.
+    OverQuota(u64),
 }
 
 /// The oldest evictable files of all accounts.
@@ -112,7 +116,48 @@ pub trait Uploads: Sql {
         account: AccountId,
         id: &str,
         now: Timestamp,
+        cause: Cause,
     ) -> Result<bool, Error>;
+
+    /// Like [`Uploads::upload_expire`], but no report keeps the file. It also ends one that a report has kept so far.
+    async fn upload_purge(&self, id: &str, now: Timestamp, _cause: Cause) -> Result<bool, Error> {
+        let sql = "UPDATE upload SET expires_at = -1
+                   WHERE id = $1 AND (expires_at > $2 OR (expires_at = 0 AND stored_at IS NOT NULL))";
+        Ok(self.execute(statement!(sql, id, now)).await? > 0)
+    }
+
+    /// Whether a deleted file has to stay because a message of an open report has it. If the file's account is gone, only that
+    /// account's own messages count, so that its erasure, which deletes them, ends the file too.
+    async fn upload_is_reported(&self, id: &str) -> Result<bool, Error> {
+        let find = self.dialect().find();
+        let sql = format!(
+            "SELECT u.id FROM upload u CROSS JOIN reported_message m JOIN abuse_report r ON r.id = m.report
+             WHERE u.id = $1 AND u.expires_at = 0 AND u.stored_at IS NOT NULL AND r.closed_at IS NULL AND {find}(m.stanza, $1) > 0
+             AND (EXISTS (SELECT 1 FROM account a WHERE a.id = u.account)
+                  OR (m.writer LIKE ('%@' || u.host) AND NOT EXISTS
+                      (SELECT 1 FROM account a WHERE a.host = u.host AND (a.localpart || '@' || a.host) = m.writer)))
+             LIMIT 1"
+        );
+        let rows = self.select_as(Workload::Slow, statement!(sql, id)).await?;
+        let found: Option<String> = rows.first(|row| row.get(0))?;
+        Ok(found.is_some())
+    }
+
+    /// The ids of an account's largest files, at most `limit`, and the size of all its files.
+    async fn upload_largest(
+        &self,
+        account: AccountId,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<(Vec<String>, u64), Error> {
+        let sql = "SELECT id, CAST(sum(size) OVER () AS bigint) FROM upload
+                   WHERE account = $1 AND stored_at IS NOT NULL AND expires_at > $2 ORDER BY size DESC, id LIMIT $3";
+        let query = statement!(sql, account, now, limit);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        let files: Vec<(String, i64)> = rows.all(|row| Ok((row.get(0)?, row.get(1)?)))?;
+        let bytes = files.first().map_or(0, |(_, total)| total.unsigned_abs());
+        Ok((files.into_iter().map(|(id, _)| id).collect(), bytes))
+    }
 
     /// The oldest message and ephemeral files that have `bytes` together, or all if they have less. Files of the same age are
     /// included together.
@@ -134,7 +179,12 @@ pub trait Uploads: Sql {
     }
 
     /// Evicts a batch of the message and ephemeral files that were created by `until`, and returns their number.
-    async fn upload_evict(&self, until: Timestamp, now: Timestamp) -> Result<u64, Error> {
+    async fn upload_evict(
+        &self,
+        until: Timestamp,
+        now: Timestamp,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         let sql = "UPDATE upload SET expires_at = 0 WHERE id IN (SELECT id FROM upload
                    WHERE stored_at IS NOT NULL AND purpose IN (0, 2) AND made_at <= $1 AND expires_at > $2 LIMIT $3)";
         let evict = Transaction::of([statement!(sql, until, now, STEP_ROWS)]);
@@ -171,6 +221,13 @@ pub trait Uploads: Sql {
 pub(crate) const DAY: i64 = 24 * 60 * 60 * 1_000_000;
 /// The number of obsolete rows deleted in one step.
 pub(crate) const STEP_ROWS: u32 = 1000;
+
+/// The refusal of a new file that does not fit beside the `used` bytes of the account's other files, unless those are evicted.
+pub(crate) fn over_quota(upload: &Upload, limits: UploadLimits, used: i64) -> Option<Reserved> {
+    let used = used.unsigned_abs();
+    let is_over = !limits.evicts && used.saturating_add(upload.size) > limits.bytes_max;
+    is_over.then_some(Reserved::OverQuota(used))
+}
 
 /// Checks the account's quotas for a new file. Of its other files, `unevictable` bytes cannot be evicted now, and `lasting` bytes
 /// (profile and permanent files) never can.

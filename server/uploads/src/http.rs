@@ -21,8 +21,8 @@ use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
 use futures_util::StreamExt as _;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::store;
 use crate::store::{Backend, BlobStore, Bucket, Files, Folder, Part, direct_uploads};
+use crate::{quota, store};
 
 /// An upload is aborted if the client sends nothing for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -84,16 +84,37 @@ impl UploadHttpState {
         if !store::is_id(id) {
             return Err(NO_SUCH_FILE);
         }
-        let found = self.storage.upload_get(id).await.map_err(|error| {
-            tracing::warn!(%error, "cannot look up an uploaded file in the database");
-            UNAVAILABLE
-        })?;
-        let now = clock::timestamp();
-        let config = self.config.borrow();
-        found
-            .filter(|upload| upload.expires_at > now && config.host(&upload.host).is_some())
-            .ok_or(NO_SUCH_FILE)
+        let found = self.storage.upload_get(id).await.map_err(lookup_failed)?;
+        let upload = found.filter(|upload| self.config.borrow().host(&upload.host).is_some());
+        let upload = upload.ok_or(NO_SUCH_FILE)?;
+        if upload.expires_at > clock::timestamp() {
+            return Ok(upload);
+        }
+
+        // Whoever handles an open report must still see its files.
+        let is_deleted = upload.expires_at.0 == 0 && upload.stored_at.is_some();
+        if is_deleted
+            && self
+                .storage
+                .upload_is_reported(id)
+                .await
+                .map_err(lookup_failed)?
+        {
+            return Ok(upload);
+        }
+        Err(NO_SUCH_FILE)
     }
+
+    async fn eviction_limit(&self) -> Result<u64, Refusal> {
+        let config = self.config.borrow().clone();
+        let limit = quota::eviction_limit(&*self.storage, &config).await;
+        limit.map_err(lookup_failed)
+    }
+}
+
+fn lookup_failed(error: eider_storage::Error) -> Refusal {
+    tracing::warn!(%error, "cannot look up an uploaded file in the database");
+    UNAVAILABLE
 }
 
 /// An admitted upload, and the temporary file that receives it.
@@ -231,7 +252,7 @@ async fn commit_upload(
     let synced = pending.incoming.sync().await;
     synced.map_err(|error| write_failed(&error))?;
     let (id, content_type) = (pending.id.as_str(), pending.content_type.as_deref());
-    let quota = state.config.borrow().uploads.quota_bytes;
+    let quota = state.eviction_limit().await?;
     let storage = &state.storage;
     let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
     match stored.await {
@@ -338,7 +359,7 @@ async fn finalise(state: Arc<UploadHttpState>, id: String) -> Result<(), Refusal
     let Backend::Bucket(bucket) = state.store()?.backend() else {
         return Ok(());
     };
-    let quota = state.config.borrow().uploads.quota_bytes;
+    let quota = state.eviction_limit().await?;
     let taken = direct_uploads::finalize(bucket, &*state.storage, &id, quota).await;
     taken.map(drop).map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");

@@ -4,4 +4,5 @@
 //! keeps their bytes in a directory or an S3 bucket. Expired files are deleted by `admin/src/runtime/maintenance/files.rs`.
 
 pub mod http;
+pub mod quota;
 pub mod store;

@@ -10,9 +10,12 @@ use eider_base::metrics::Metrics;
 use eider_config::{Config, Feature, Host};
 use eider_core::messages::file_use;
 use eider_core::spec::{Component, Spec, Status, Target};
-use eider_storage::{AccountId, Reserved, Storage, Timestamp, Upload, UploadLimits, UploadPurpose};
-use eider_uploads::store;
+use eider_storage::{
+    AccountId, Cause, Reserved, Storage, Timestamp, Upload, UploadLimits, UploadPurpose,
+};
 use eider_uploads::store::{Backend, Files};
+use eider_uploads::{quota, store};
+use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
@@ -126,7 +129,7 @@ async fn delete(storage: &dyn Storage, request: &Request) -> Answer {
             "One of your messages still has this file",
         ));
     }
-    let expired = storage.upload_expire(upload.account, id, clock::timestamp());
+    let expired = storage.upload_expire(upload.account, id, clock::timestamp(), Cause::Request);
     expired.await.map_err(|error| storage_error(&error))?;
     Ok(None)
 }
@@ -280,7 +283,9 @@ async fn reserve(
     upload: &Upload,
 ) -> Result<(), StanzaError> {
     let uploads = &config.uploads;
+    let evicts = quota::evicts(storage, config).await;
     let limits = UploadLimits {
+        evicts: evicts.map_err(|error| storage_error(&error))?,
         per_day: uploads.files_per_day,
         bytes_max: uploads.quota_bytes,
         lasting_bytes_max: uploads.lasting_quota_bytes,
@@ -295,6 +300,17 @@ async fn reserve(
                 limits.per_day
             );
             Err(wait("files_per_day").text(text).application(retry(at.0)))
+        }
+        Ok(Reserved::OverQuota(used)) => {
+            let text = format!(
+                "This file exceeds your upload quota: you have used {} of {}. You can delete files on your account page",
+                quota::size_text(used),
+                quota::size_text(limits.bytes_max)
+            );
+            let usage = Element::new("quota", ns::EIDER_UPLOAD)
+                .with_attr("used", used.to_string())
+                .with_attr("max", limits.bytes_max.to_string());
+            Err(wait("quota_bytes").text(text).application(usage))
         }
         Err(eider_storage::Error::Full(eider_storage::HOST_UPLOADS)) => {
             let text = format!("This file exceeds the upload quota of {}", host.name);

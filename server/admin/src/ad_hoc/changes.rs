@@ -87,7 +87,7 @@ impl Submission<'_> {
                             enabled,
                             withdraw_mechanisms: None,
                         })
-                        .await?
+                        .await?;
                 }
                 None => {
                     self.client
@@ -95,9 +95,9 @@ impl Submission<'_> {
                             account,
                             withdraw_messages: None,
                         })
-                        .await?
+                        .await?;
                 }
-            };
+            }
             // If the caller has disabled or removed its own account, the operation has left its session open. Close that session
             // after the answer has been sent.
             if enabled != Some(true)

@@ -79,6 +79,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("reason", ""),
     ("record", "`_xmpp-client._tcp.example.org`"),
     ("role", "eider"),
+    ("room", "team@conference.example.org"),
     ("schema", "7"),
     ("seconds", "90"),
     ("sections", "limits"),

@@ -228,6 +228,7 @@ async fn add_database_findings(
     of_database.retain(|one| !findings.contains(one));
     findings.extend(of_database);
     findings.extend(super::stores::check(server, config, is_running).await);
+    findings.extend(super::decisions::check(server).await);
 }
 
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {

@@ -7,8 +7,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use eider_core::automatic;
 use eider_sources::{HostSource, SourceGroup, Steps};
 use eider_storage::SharedGroup;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -77,6 +79,20 @@ fn content_problem(
     } else {
         size_problem(entry)
     }
+}
+
+/// Whether the directory has neither a group's entry nor one of its name.
+fn has_vanished(group: &SharedGroup, entries: &[SourceGroup]) -> bool {
+    entry_of(group, entries).is_none() && entries.iter().all(|entry| entry.name != group.name)
+}
+
+/// Whether an administrator has set anything for a group that its entry could not restore.
+fn has_settings(group: &SharedGroup, all: &[SharedGroup]) -> bool {
+    group.room.is_some()
+        || group.everybody
+        || group.talks_to.is_some()
+        || !group.shown_to.is_empty()
+        || all.iter().any(|other| other.shown_to.contains(&group.name))
 }
 
 fn size_problem(entry: &SourceGroup) -> Option<String> {
@@ -173,7 +189,7 @@ impl SharedGroups {
         }
     }
 
-    /// Makes a host's stored groups match the directory's: renames, updates and removes them. Returns a warning for each group that
+    /// Makes a host's stored groups match the directory's: renames, updates and empties them. Returns a warning for each group that
     /// was left unchanged.
     async fn copy_groups(
         &self,
@@ -186,9 +202,11 @@ impl SharedGroups {
         let (mut stored, manual): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|group| group.from_directory);
         check_visible(entries, &stored)?;
-        if entries.len() + manual.len() > GROUPS_MAX {
+        let is_kept =
+            |group: &&SharedGroup| has_vanished(group, entries) && group.members.is_empty();
+        if entries.len() + manual.len() + stored.iter().filter(is_kept).count() > GROUPS_MAX {
             return Err(unchanged(format!(
-                "the host would have more than {GROUPS_MAX} groups; narrow group_filter"
+                "the host would have more than {GROUPS_MAX} groups; narrow group_filter, or remove empty groups"
             )));
         }
         for entry in entries {
@@ -197,7 +215,7 @@ impl SharedGroups {
             }
         }
         drop(editing);
-        let mut warnings = Vec::new();
+        let (mut warnings, mut changed) = (Vec::new(), 0);
         for entry in entries {
             let name = &entry.name;
             let problem = name_problem(entry, entries, &manual)
@@ -205,14 +223,14 @@ impl SharedGroups {
                 .or_else(|| content_problem(entry, entries, &stored));
             let Some(why) = problem else {
                 let current = stored.iter().find(|group| group.name == *name);
-                self.copy_group(source, entry, current).await?;
+                changed += u32::from(self.copy_group(source, entry, current).await?);
                 continue;
             };
             // A group that is bound to its entry follows it whatever the name. Otherwise a removed member would keep its room.
             let is_bound = |group: &&SharedGroup| entry.id.is_some() && group.entry_id == entry.id;
             match stored.iter().find(is_bound) {
                 Some(own) if size_problem(entry).is_none() => {
-                    self.copy_group(source, entry, Some(own)).await?;
+                    changed += u32::from(self.copy_group(source, entry, Some(own)).await?);
                     if own.name != *name {
                         let old = &own.name;
                         warnings.push(format!("the group {old:?} was not renamed, because {why}"));
@@ -224,11 +242,26 @@ impl SharedGroups {
             }
         }
         warnings.dedup();
-        for group in &stored {
-            if entry_of(group, entries).is_none()
-                && entries.iter().all(|entry| entry.name != group.name)
-            {
-                let _editing = lock_editing(host).await;
+        let vanished = self.empty_vanished(host, entries).await?;
+        if changed + vanished > 0 {
+            let details =
+                json!({ "cause": "the account source", "changed": changed, "vanished": vanished });
+            automatic::record(&*self.storage, Some(host), "groups-copied", details).await;
+        }
+        Ok(warnings)
+    }
+
+    /// Takes the members out of the groups that the directory no longer has, and returns the number of changed groups. A group
+    /// stays if it has a room or settings, because its entry may return.
+    async fn empty_vanished(&self, host: &str, entries: &[SourceGroup]) -> Result<u32, Failure> {
+        let _editing = lock_editing(host).await;
+        let all = list(&*self.storage, host, "", usize::MAX).await?;
+        let mut count = 0;
+        for group in &all {
+            if !group.from_directory || !has_vanished(group, entries) {
+                continue;
+            }
+            if !has_settings(group, &all) {
                 self.storage.group_put(host, &group.name, None).await?;
                 self.changes.groups().changed(host);
                 tracing::info!(
@@ -236,9 +269,22 @@ impl SharedGroups {
                     group = group.name,
                     "shared group removed, because the directory no longer has it"
                 );
+                count += 1;
+            } else if !group.members.is_empty() {
+                let emptied = SharedGroup {
+                    members: Vec::new(),
+                    ..group.clone()
+                };
+                self.changes.save_group(host, Some(group), &emptied).await?;
+                tracing::warn!(
+                    host,
+                    group = group.name,
+                    "shared group emptied, because the directory no longer has it; it keeps its room and settings"
+                );
+                count += 1;
             }
         }
-        Ok(warnings)
+        Ok(count)
     }
 
     /// Renames a stored group whose directory entry has a new name. The group keeps its room and settings. If another group has the
@@ -282,12 +328,13 @@ impl SharedGroups {
     }
 
     /// Stores one entry in the group `current` or in a new one, and creates the accounts of members who have never logged in.
+    /// Returns whether the group has changed.
     async fn copy_group(
         &self,
         source: &HostSource,
         entry: &SourceGroup,
         current: Option<&SharedGroup>,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let host = source.host.as_str();
         let name = current
             .map_or(&entry.name, |current| &current.name)
@@ -314,13 +361,13 @@ impl SharedGroups {
         let members = Vec::from_iter(members);
         if current.is_some_and(|current| current.members == members && current.entry_id == entry.id)
         {
-            return Ok(());
+            return Ok(false);
         }
         let _editing = lock_editing(host).await;
         let before = find(&*self.storage, host, name).await?;
         // An administrator has created a group of this name in the meantime.
         if before.as_ref().is_some_and(|now| !now.from_directory) {
-            return Ok(());
+            return Ok(false);
         }
         let group = SharedGroup {
             name: name.to_owned(),
@@ -338,6 +385,6 @@ impl SharedGroups {
             members = group.members.len(),
             "shared group read from the directory"
         );
-        Ok(())
+        Ok(true)
     }
 }

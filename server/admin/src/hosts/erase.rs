@@ -4,7 +4,7 @@ use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
 use eider_core::messages::notices::{Notices, Texts};
 use eider_core::peers::messages;
-use eider_storage::{ErasedRooms, RoomsListed, Storage, Timestamp};
+use eider_storage::{Cause, ErasedRooms, RoomsListed, Storage, Timestamp};
 use tokio::sync::Mutex;
 
 use crate::operations::Context;
@@ -47,7 +47,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         }
     }
     while eraser
-        .record_step(storage.host_erase_step(host, BATCH).await?)
+        .record_step(storage.host_erase_step(host, BATCH, Cause::Request).await?)
         .await?
     {}
     // The sweep deletes what the steps above have left behind: the archives of rooms, and the items of large nodes. Its cutoff
@@ -158,11 +158,15 @@ impl Eraser<'_> {
                 .room_list(service, RoomsListed::All, None, BATCH)
                 .await?;
             for room in &rooms {
-                storage.room_destroy(room.id, None, &[]).await?;
+                storage
+                    .room_destroy(room.id, None, &[], Cause::Request)
+                    .await?;
             }
             let nodes = storage.pubsub_nodes(service, None, BATCH).await?;
             for node in &nodes {
-                storage.pubsub_delete(service, node.id, None).await?;
+                storage
+                    .pubsub_delete(service, node.id, None, Cause::Request)
+                    .await?;
             }
             if !self.record_step((rooms.len() + nodes.len()) as u64).await? {
                 return Ok(());

@@ -1,7 +1,7 @@
 //! Operations that delete all archived messages of one account or room.
 
 use eider_base::clock;
-use eider_storage::{ArchiveRetention, RoomFound};
+use eider_storage::{ArchiveRetention, Cause, RoomFound};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement, rooms};
@@ -53,7 +53,7 @@ impl Operation for UserClearHistory {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account_id(&context.account(&self.account)?).await?;
-        let messages = retain(context.storage(), owner, KEEP_NOTHING).await?;
+        let messages = retain(context.storage(), owner, KEEP_NOTHING, Cause::Request).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
         Ok(HistoryCleared { messages })
@@ -82,7 +82,7 @@ impl Operation for RoomClearHistory {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
-        let messages = retain(storage, record.id, KEEP_NOTHING).await?;
+        let messages = retain(storage, record.id, KEEP_NOTHING, Cause::Request).await?;
         // A loaded room keeps its latest messages in memory for clients that join, so it must be reloaded.
         if let Ok(live) = context.live() {
             live.rooms.reload(&room).await;

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::users::{FormerRoom, former_rooms, rooms_owned_alone, without_rooms};
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::erasure::{Eraser, RoomScope};
 use crate::protocol::Failure;
@@ -54,11 +55,15 @@ pub struct Erased {
     pub gone: Vec<String>,
     /// What may still refer to the account.
     pub remains: Vec<String>,
+    /// The remaining rooms of which the account was the last owner.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rooms: Vec<FormerRoom>,
 }
 
 impl Operation for UserErase {
     type Output = Erased;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-erase")
+        .withholding(without_rooms)
         .freeing_space()
         .on(Placement::Keeper)
         .needs(Needs::Database)
@@ -80,6 +85,7 @@ impl Operation for UserErase {
             changes: context.accounts(),
             rooms: context.live().ok().map(|live| live.rooms.clone()),
         };
+        let owned = rooms_owned_alone(context, &account).await;
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
         if let Ok(live) = context.live() {
             // Shared groups store the account's name until they have removed it from their members' rosters, so wait for that.
@@ -108,7 +114,9 @@ impl Operation for UserErase {
             );
         }
         remains.extend(REMAINING_DATA.map(str::to_owned));
+        let rooms = former_rooms(context, owned).await;
         Ok(Erased {
+            rooms,
             account: account.jid(),
             existed,
             room_messages: done.messages,

@@ -2,7 +2,7 @@
 
 use eider_config::Config;
 use eider_services::pubsub;
-use eider_storage::{PubsubNode, PubsubRelation, Storage};
+use eider_storage::{Cause, PubsubNode, PubsubRelation, Storage};
 use eider_xep::pep::token;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -356,7 +356,7 @@ async fn delete(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<
     let (id, info) = find_node(storage, service, node).await?;
     let notification = pubsub::deletion_notification(service, node);
     storage
-        .pubsub_delete(service.as_str(), id, Some(&notification))
+        .pubsub_delete(service.as_str(), id, Some(&notification), Cause::Request)
         .await?;
     Ok(info)
 }

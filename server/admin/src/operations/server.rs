@@ -166,7 +166,15 @@ impl Operation for Reload {
         let reload = reloader
             .reload()
             .map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
+        let mut waiting = None;
+        if !reload.changes.applied.is_empty() {
+            // A reload must also work while the database is down.
+            let found = super::deletions::waiting_now(context.storage(), &reloader.current()).await;
+            let found = found.ok().filter(|found| !found.steps.is_empty());
+            waiting = found.map(|found| found.to_string());
+        }
         Ok(Reloaded {
+            waiting,
             applied: reload.changes.applied,
             restart: reload.changes.restart,
             findings: reload.findings,

@@ -30,6 +30,8 @@ database-verify {"request":"database-verify"}
 storage-adopt {"request":"storage-adopt","new":true}
 upload-survey {"request":"upload-survey","seconds":5}
 upload-reconcile {"request":"upload-reconcile","unknown":true,"missing":true,"dry_run":true}
+deletions-confirm {"request":"deletions-confirm","dry_run":true}
+decision-list {"request":"decision-list"}
 export {"request":"export","only":null,"directory":"/b","for_prosody":true}
 log-show {"request":"log","level":null,"module":null,"for_seconds":null}
 log-set {"request":"log","level":"debug","module":"eider","for_seconds":5}
@@ -300,6 +302,8 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "storage-adopt",
             "upload-survey",
             "upload-reconcile",
+            "deletions-confirm",
+            "decision-list",
             "export",
             "source-test",
             "import-start",

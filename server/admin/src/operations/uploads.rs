@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eider_base::clock;
 use eider_config::Config;
 use eider_storage::disk::MIB;
-use eider_storage::{Storage, Upload};
+use eider_storage::{Cause, Storage, Upload};
 use eider_uploads::store;
 use eider_uploads::store::Files;
 use eider_xep::upload;
@@ -199,7 +199,7 @@ impl Operation for UploadDelete {
         let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
         let file = found.ok_or_else(missing)?;
         if !storage
-            .upload_expire(file.account, id, clock::timestamp())
+            .upload_purge(id, clock::timestamp(), Cause::Request)
             .await?
         {
             return Err(missing());
@@ -239,7 +239,7 @@ impl Operation for UploadPrune {
             return Ok(pruned);
         }
         if let Some(until) = oldest.until {
-            while storage.upload_evict(until, now).await? > 0 {}
+            while storage.upload_evict(until, now, Cause::Request).await? > 0 {}
             tracing::info!(files = pruned.files, "oldest uploads deleted by command");
             delete_contents(context).await?;
         }

@@ -1,12 +1,15 @@
 //! Operations on accounts.
 
 use eider_core::account::changes::{Account, Change};
+use eider_core::account::succession;
 use eider_core::spam::withdraw::withdraw;
 use eider_storage::{AccountFilter, StatusUpdate};
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::archive::time;
-use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use super::{Context, Declaration, Entry, Identity, Needs, Operation, Paging, Placement};
 use crate::account_status::{TrustLevel, parse_disabled, parse_policy, parse_source};
 use crate::accounts;
 use crate::operations::sessions::listing;
@@ -172,9 +175,63 @@ impl Operation for UserPasswd {
     }
 }
 
+/// The result of a removal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct RemovedAccount {
+    /// The number of closed sessions.
+    pub count: u64,
+    /// The remaining rooms of which the account was the last owner.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rooms: Vec<FormerRoom>,
+}
+
+/// A room that has lost its last owner.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct FormerRoom {
+    /// Its address.
+    pub room: String,
+    /// The admin who owns it now, if there was one.
+    pub owner: Option<String>,
+}
+
+/// The rooms of which an account is the only owner. Only the command line on this machine sees those of other hosts.
+pub(super) async fn rooms_owned_alone(context: &Context, account: &Account) -> Vec<BareJid> {
+    // An account must be removable even if its rooms cannot be read.
+    let found = succession::owned_alone(context.storage(), &account.jid()).await;
+    let mut rooms = found.unwrap_or_default();
+    if !matches!(context.caller.identity, Identity::SystemUser) {
+        let service = context
+            .config
+            .host(&account.host)
+            .map(|host| host.rooms_domain());
+        rooms.retain(|room| service.as_deref() == Some(room.domain()));
+    }
+    rooms
+}
+
+/// What has become of these rooms after the removal of their owner.
+pub(super) async fn former_rooms(context: &Context, rooms: Vec<BareJid>) -> Vec<FormerRoom> {
+    let mut former = Vec::new();
+    for room in rooms {
+        if let Ok(Some(mut owners)) = succession::owners(context.storage(), &room).await {
+            former.push(FormerRoom {
+                room: room.to_string(),
+                owner: owners.pop(),
+            });
+        }
+    }
+    former
+}
+
+/// The empty value that replaces the rooms in a result, if the caller lacks the scope for reading accounts.
+pub(super) fn without_rooms() -> Value {
+    json!({ "rooms": [] })
+}
+
 impl Operation for UserRemove {
-    type Output = Count;
+    type Output = RemovedAccount;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-remove")
+        .withholding(without_rooms)
         .freeing_space()
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
@@ -205,8 +262,10 @@ impl Operation for UserRemove {
                 "waiting messages withdrawn by command"
             );
         }
+        let owned = rooms_owned_alone(context, &account).await;
         count += apply(context, &account, Change::Remove).await?.count;
-        Ok(Count { count })
+        let rooms = former_rooms(context, owned).await;
+        Ok(RemovedAccount { count, rooms })
     }
 }
 

@@ -2,16 +2,22 @@
 //! next weeks, and finishes interrupted removals. It works in small steps, so that it does not delay other queries.
 
 pub mod files;
+pub mod pace;
 pub(crate) mod retention;
+pub(crate) mod waiting;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::{clock, retry};
-use eider_config::{Config, ConfigWatch};
-use eider_storage::{AccountId, Error, Storage, Timestamp};
+use eider_config::{Config, ConfigWatch, Host};
+use eider_core::automatic;
+use eider_core::automatic::{AUDIT_DAYS, CLIENT_DAYS, Pace, PaceWatch};
+use eider_storage::{AccountId, Cause, Error, Storage, Timestamp};
 use futures_util::future::BoxFuture;
-use tokio::time::Instant;
+use serde_json::json;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 const NODES_PER_STEP: u32 = 200;
@@ -24,6 +30,8 @@ const ROWS_PER_STEP: u32 = 500;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often delivered messages are deleted.
 const DELIVERED_INTERVAL: Duration = Duration::from_secs(60);
+/// How long the first run waits for the pace, without which it would have to be repeated.
+const PACE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The clock is trusted after running this long without a jump of more than `CLOCK_JUMP`.
 const CLOCK_STEADY_TIME: Duration = Duration::from_secs(3_600);
 const CLOCK_JUMP: Duration = Duration::from_secs(60);
@@ -69,36 +77,23 @@ impl ClockMonitor {
     }
 }
 
-/// Runs all maintenance every `archive.cleaning_interval_hours`, until `stop` is cancelled. Messages that were stored only for
-/// delivery are deleted every minute.
+/// Runs all maintenance every `archive.cleaning_interval_hours` and when the pace changes, until `stop` is cancelled. Messages
+/// that were stored only for delivery are deleted every minute.
 pub fn run(
     storage: Arc<dyn Storage>,
     config: ConfigWatch,
+    mut pace: PaceWatch,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
+        let _ = timeout(PACE_TIMEOUT, pace.changed()).await;
         let mut next_full_run = Instant::now();
         // The account at which `delete_delivered` continues; 0 is the beginning.
         let mut cursor = AccountId(0);
-        let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
-        let mut was_steady = false;
         loop {
             let current = config.borrow().clone();
+            let allowed = pace.borrow().clone();
             let work = async {
-                let time = clock::timestamp();
-                let is_steady = monitor.is_steady(time, Instant::now());
-                if let Some(seconds) = monitor.jump_seconds {
-                    tracing::warn!(
-                        seconds,
-                        "the system clock jumped; deleting expired data is paused for an hour"
-                    );
-                }
-                // Earlier runs could delete nothing by age, so do not wait for the next interval.
-                if is_steady && !was_steady {
-                    next_full_run = Instant::now();
-                }
-                was_steady = is_steady;
-                let trusted_time = is_steady.then_some(time);
                 // Skip this round if another member is maintaining the database.
                 let _turn = match storage.try_maintenance_lock().await {
                     Ok(Some(turn)) => turn,
@@ -108,11 +103,11 @@ pub fn run(
                     }
                 };
                 if next_full_run > Instant::now() {
-                    return clean_frequent(&*storage, trusted_time, &mut cursor).await;
+                    return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
-                let prepared = storage.prepare_ahead(time).await.map(|()| 0);
+                let prepared = storage.prepare_ahead(clock::timestamp()).await.map(|()| 0);
                 rows_or_warn("creating the partitions for the next weeks", prepared);
-                let rows = clean(&*storage, &current, trusted_time, &mut cursor).await;
+                let rows = clean(&*storage, &current, &allowed, &mut cursor).await;
                 let hours = u64::from(current.archive.cleaning_interval_hours);
                 next_full_run = Instant::now() + Duration::from_secs(hours * 3_600);
                 if rows > 0 {
@@ -125,49 +120,57 @@ pub fn run(
                 () = stop.cancelled() => return,
             }
             tokio::select! {
-                () = tokio::time::sleep(DELIVERED_INTERVAL) => {}
+                biased;
                 () = stop.cancelled() => return,
+                () = automatic::rules_changed(&mut pace, &allowed) => next_full_run = Instant::now(),
+                () = tokio::time::sleep(DELIVERED_INTERVAL) => {}
             }
         }
     })
 }
 
-/// Runs each cleanup once, and returns the number of deleted rows. `now` is `None` if the clock is not trusted; nothing is then
-/// deleted by age. A failed cleanup does not stop the others, and is retried in the next run.
-async fn clean(
-    storage: &dyn Storage,
-    config: &Config,
-    now: Option<Timestamp>,
-    cursor: &mut AccountId,
-) -> u64 {
+/// Runs each cleanup once, and returns the number of deleted rows. A failed cleanup does not stop the others, and is retried in
+/// the next run.
+async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut AccountId) -> u64 {
+    let now = pace.now;
     let mut rows = clean_frequent(storage, now, cursor).await;
-    rows += rows_or_warn(
-        "deleting old audit entries",
-        sweep_audit(storage, config, now).await,
+
+    // The users' data, which the audit log records.
+    let mut deleted: BTreeMap<&str, u64> = BTreeMap::new();
+    let swept = sweep_audit(storage, pace).await;
+    deleted.insert(
+        "audit_entries",
+        rows_or_warn("deleting old audit entries", swept),
+    );
+    let forgotten = forget_clients(storage, pace).await;
+    deleted.insert(
+        "devices",
+        rows_or_warn("deleting the records of unused clients", forgotten),
     );
     if let Some(now) = now {
-        rows += rows_or_warn(
-            "deleting expired pubsub items",
-            expire_items(storage, now).await,
-        );
-        rows += rows_or_warn(
-            "deleting the records of unused clients",
-            forget_clients(storage, config, now).await,
+        let expired = expire_items(storage, now).await;
+        deleted.insert(
+            "pubsub_items",
+            rows_or_warn("deleting expired pubsub items", expired),
         );
         let swept = sweep_invitations(storage, now).await;
-        rows += rows_or_warn("deleting expired invitations", swept);
+        deleted.insert(
+            "invitations",
+            rows_or_warn("deleting expired invitations", swept),
+        );
         let swept = crate::api::sweep_keys(storage, now).await;
         rows += rows_or_warn("deleting expired idempotency keys", swept);
         rows += rows_or_warn("deleting old metrics", expire_metrics(storage, now).await);
     }
+    deleted.retain(|_, count| *count > 0);
+    if !deleted.is_empty() {
+        rows += deleted.values().sum::<u64>();
+        let details = json!({ "cause": "age or number", "deleted": deleted });
+        automatic::record(storage, None, "records-expired", details).await;
+    }
+
     for host in &config.hosts {
-        let keep = retention::of_host(config, host, now);
-        let retained = retention::retain_accounts(storage, &host.name, keep).await;
-        rows += rows_or_warn("applying retention and quota to account archives", retained);
-        let retained = retention::retain_rooms(storage, &host.rooms_domain(), keep, now).await;
-        rows += rows_or_warn("applying retention and quota to room archives", retained);
-        let retained = retention::retain_reported(storage, &host.name, keep).await;
-        rows += rows_or_warn("applying retention to reported messages", retained);
+        rows += retain_host(storage, host, pace).await;
     }
     // Sweep last, because the sweep deletes the shared stanzas that no archive refers to after retention.
     rows += rows_or_warn("deleting leftover rows", sweep(storage, now).await);
@@ -176,14 +179,34 @@ async fn clean(
     rows
 }
 
+/// Applies retention and quota to a host, and returns the number of deleted messages.
+async fn retain_host(storage: &dyn Storage, host: &Host, pace: &Pace) -> u64 {
+    let keep = retention::of_host(pace, host);
+    let retained = retention::retain_accounts(storage, &host.name, keep).await;
+    let mut messages = rows_or_warn("applying retention and quota to account archives", retained);
+    let retained = retention::retain_rooms(storage, &host.rooms_domain(), keep, pace.now).await;
+    messages += rows_or_warn("applying retention and quota to room archives", retained);
+    let retained = retention::retain_reported(storage, &host.name, keep).await;
+    messages += rows_or_warn("applying retention to reported messages", retained);
+
+    if messages > 0 {
+        let details = json!({
+            "cause": "retention or quota",
+            "retention_days": pace.limit(&automatic::retention_of(&host.name)),
+            "quota_messages": keep.rows_max,
+            "messages": messages,
+        });
+        automatic::record(storage, Some(&host.name), "messages-expired", details).await;
+    }
+    messages
+}
+
 /// Deletes the clients that have not logged in for `login.client_days`.
-async fn forget_clients(
-    storage: &dyn Storage,
-    config: &Config,
-    now: Timestamp,
-) -> Result<u64, Error> {
-    let before = Timestamp(now.0 - i64::from(config.login.client_days) * 86_400 * 1_000_000);
-    until_done(|| storage.clients_forget(before, ROWS_PER_STEP)).await
+async fn forget_clients(storage: &dyn Storage, pace: &Pace) -> Result<u64, Error> {
+    let Some(before) = pace.cutoff(CLIENT_DAYS) else {
+        return Ok(0);
+    };
+    until_done(|| storage.clients_forget(before, ROWS_PER_STEP, Cause::Rule(CLIENT_DAYS))).await
 }
 
 /// Repeats `step` until it deletes nothing, and returns the number of deleted rows.
@@ -269,14 +292,11 @@ async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Er
 }
 
 /// Applies `admin.audit_days` and `admin.audit_entries`.
-async fn sweep_audit(
-    storage: &dyn Storage,
-    config: &Config,
-    now: Option<Timestamp>,
-) -> Result<u64, Error> {
-    let before = crate::audit::oldest_to_keep(config, now);
-    let rows = until_done(|| storage.audit_sweep(&before, ROWS_PER_STEP)).await?;
-    Ok(rows + crate::audit::trim(storage, config, ROWS_PER_STEP, PAUSE).await?)
+async fn sweep_audit(storage: &dyn Storage, pace: &Pace) -> Result<u64, Error> {
+    let before = crate::audit::oldest_to_keep(pace);
+    let rows =
+        until_done(|| storage.audit_sweep(&before, ROWS_PER_STEP, Cause::Rule(AUDIT_DAYS))).await?;
+    Ok(rows + crate::audit::trim(storage, pace, ROWS_PER_STEP, PAUSE).await?)
 }
 
 async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
@@ -305,7 +325,10 @@ async fn expire_items(storage: &dyn Storage, now: Timestamp) -> Result<u64, Erro
 }
 
 async fn expire_node_items(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u64, Error> {
-    until_done(|| storage.pubsub_expire(node, ITEMS_PER_STEP, now)).await
+    until_done(|| {
+        storage.pubsub_expire(node, ITEMS_PER_STEP, now, Cause::Rule("pubsub#item_expire"))
+    })
+    .await
 }
 
 #[cfg(test)]
@@ -319,6 +342,17 @@ mod tests {
     use super::*;
 
     const DAY_US: i64 = 86_400_000_000;
+
+    /// Cleans as if no step waited.
+    async fn clean_at(storage: &dyn Storage, config: &Config, now: Option<Timestamp>) -> u64 {
+        clean(
+            storage,
+            config,
+            &Pace::configured(config, now),
+            &mut AccountId(0),
+        )
+        .await
+    }
 
     /// Archives one message for each of these days since the epoch.
     async fn archive(storage: &dyn Storage, owner: AccountId, days: std::ops::Range<i64>) {
@@ -410,7 +444,7 @@ mod tests {
         let rows = [(300, 97), (300, 98), (3_600, 69), (3_600, 70)].map(row);
         storage.metric_rows_put(&rows).await.unwrap();
         let now = Some(Timestamp(100 * DAY_US));
-        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 2);
+        assert_eq!(clean_at(&*storage, &config, now).await, 2);
         for kept in [&rows[1], &rows[3]] {
             let left = storage.metric_rows(kept.step_seconds, Timestamp(0), 9);
             assert_eq!(left.await.unwrap(), std::slice::from_ref(kept));
@@ -425,18 +459,18 @@ mod tests {
         archive(&*storage, anna, 1_000..2_000).await;
         let now = Some(Timestamp(2_000 * DAY_US));
 
-        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        assert_eq!(clean_at(&*storage, &config, now).await, 0);
         assert_eq!(archived(&*storage, anna).await, 1_000);
         config.archive.retention_days = 200;
-        clean(&*storage, &config, None, &mut AccountId(0)).await;
+        clean_at(&*storage, &config, None).await;
         assert_eq!(archived(&*storage, anna).await, 1_000, "what time is it?");
-        clean(&*storage, &config, now, &mut AccountId(0)).await;
+        clean_at(&*storage, &config, now).await;
         assert_eq!(archived(&*storage, anna).await, 200);
         config.hosts[0].archive_retention_days = Some(100);
-        clean(&*storage, &config, now, &mut AccountId(0)).await;
+        clean_at(&*storage, &config, now).await;
         assert_eq!(archived(&*storage, anna).await, 100);
         config.archive.quota_messages = 10;
-        clean(&*storage, &config, now, &mut AccountId(0)).await;
+        clean_at(&*storage, &config, now).await;
         assert_eq!(archived(&*storage, anna).await, 10);
         let settings = RoomSettings {
             config: Bytes::new(),
@@ -455,8 +489,35 @@ mod tests {
         );
         let room = made.await.unwrap();
         archive(&*storage, room, 1_900..2_000).await;
-        clean(&*storage, &config, now, &mut AccountId(0)).await;
+        clean_at(&*storage, &config, now).await;
         assert_eq!(archived(&*storage, room).await, 10);
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn imported_history_waits_and_is_counted() {
+        let (mut config, storage, anna) = with_an_account("eider-imported").await;
+        config.archive.retention_days = 30;
+        let now = clock::timestamp();
+        for (oldest, steps) in [(now, 0), (Timestamp(DAY_US), 1)] {
+            let held = pace::hold_for_import(&*storage, &config, "localhost", oldest);
+            held.await.unwrap();
+            let record = pace::Record::read(&*storage, &config).await.unwrap();
+            assert_eq!(record.steps().len(), steps);
+        }
+        archive(&*storage, anna, 1..6).await;
+
+        let record = pace::Record::read(&*storage, &config).await.unwrap();
+        let counts = waiting::count(&*storage, &config, &record).await.unwrap();
+        assert_eq!(counts, BTreeMap::from([("messages".to_owned(), 5)]));
+        clean(&*storage, &config, &record.pace(), &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 5);
+
+        pace::confirm(&*storage, &config).await.unwrap();
+        let record = pace::Record::read(&*storage, &config).await.unwrap();
+        clean(&*storage, &config, &record.pace(), &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 0);
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
     }
@@ -484,7 +545,7 @@ mod tests {
         let now = Some(Timestamp(2_000 * DAY_US));
         for (host_days, now, left) in [(0, None, 100), (0, now, 30), (60, now, 30), (7, now, 7)] {
             config.archive.retention_days = host_days;
-            clean(&*storage, &config, now, &mut AccountId(0)).await;
+            clean_at(&*storage, &config, now).await;
             assert_eq!(archived(&*storage, room).await, left);
         }
         storage.close().await;
@@ -516,7 +577,7 @@ mod tests {
         }
         storage.archive_commit(commit).await.unwrap();
         let now = Some(Timestamp(2_000 * DAY_US));
-        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        assert_eq!(clean_at(&*storage, &config, now).await, 0);
         let mut commit = Commit::default();
         let got = Watermark {
             acked_up_to: Position(1_199),

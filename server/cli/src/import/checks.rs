@@ -105,7 +105,7 @@ fn check_limits(job: Job<'_>, staging: &Staging, domain: &str, host: &Host) -> R
     }
     if excess.upload_bytes > 0 {
         let what = format!(
-            "maintenance will delete about {} of the uploads of {domain}; to keep them, raise uploads.message_days or uploads.quota_bytes",
+            "about {} of the uploads of {domain} are older than uploads.message_days or exceed uploads.quota_bytes; raise those options",
             output::bytes(excess.upload_bytes)
         );
         warn(job.global, &what);

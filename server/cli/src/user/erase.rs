@@ -33,6 +33,7 @@ pub async fn run(global: &Global, erase: Erase) -> Result<(), Failure> {
         output::json(&erased);
         return Ok(());
     }
+    super::name_rooms(&erased.rooms);
     let account = &erased.account;
     output::line(if erased.existed {
         format!("{account} was erased")

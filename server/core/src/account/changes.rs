@@ -19,7 +19,7 @@ use eider_base::tasks;
 use eider_base::tasks::run_to_completion;
 use eider_config::Config;
 use eider_net::stream::Kick;
-use eider_storage::{AccountId, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
+use eider_storage::{AccountId, Cause, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
 use futures_util::future::BoxFuture;
@@ -523,7 +523,9 @@ async fn change_stored(
             // Login tokens survive a password change in the source. Delete them, or they would work once the account is enabled.
             if *update == StatusUpdate::DisabledBySource(true) {
                 for client in storage.client_list(id).await? {
-                    storage.client_remove(id, &client.id).await?;
+                    storage
+                        .client_remove(id, &client.id, Cause::Consequence)
+                        .await?;
                 }
                 crate::account::clients::forget_device_passwords(storage, config, account, id)
                     .await?;
@@ -543,7 +545,7 @@ async fn change_stored(
         }
         Change::Remove => {
             storage
-                .account_remove(id(storage, account).await?, events)
+                .account_remove(id(storage, account).await?, events, Cause::Consequence)
                 .await?
         }
         Change::Enable(on) => {

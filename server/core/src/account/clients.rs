@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 
 use eider_base::tasks::run_to_completion;
 use eider_net::stream::{Kick, has_token};
-use eider_storage::{ClientRecord, Error, LoginRecord, Timestamp};
+use eider_storage::{Cause, ClientRecord, Error, LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
@@ -152,7 +152,11 @@ impl Clients {
             return self.end_password(account, login, &client.id).await;
         }
         let sessions = &self.0.sessions;
-        let removed = self.0.storage.client_remove(login.id, &client.id).await;
+        let removed = self
+            .0
+            .storage
+            .client_remove(login.id, &client.id, Cause::Request)
+            .await;
         // Logins in progress have no session to close yet. This makes them check the account again when they bind.
         sessions.revocations.note();
         // The client may have bound another resource since it was listed.

@@ -1,7 +1,7 @@
 //! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
 
 use eider_config::Config;
-use eider_storage::{Error, HookEvent, PubsubRelation, RoomRecord, Storage, Timestamp};
+use eider_storage::{Cause, Error, HookEvent, PubsubRelation, RoomRecord, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::Deserialize;
 
@@ -86,7 +86,12 @@ async fn delete_nodes(
         let deletion_notification =
             is_followed.then(|| eider_pubsub::deletion_notification(service, &id, name));
         storage
-            .pubsub_delete(domain, node.id, deletion_notification.as_deref())
+            .pubsub_delete(
+                domain,
+                node.id,
+                deletion_notification.as_deref(),
+                Cause::Consequence,
+            )
             .await?;
         tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
     }

@@ -15,6 +15,7 @@ mod details;
 mod provider;
 mod recheck;
 pub mod revocation;
+mod suspension;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;

@@ -1,11 +1,17 @@
-//! Finds out whether an uploaded file is still part of a message of its owner. Its id is a word of the search index.
+//! Finds out whether an uploaded file is still part of a message of its owner, and deletes those of moderated messages. A file's id
+//! is a word of the search index.
 
+use eider_base::clock;
+use eider_config::{Config, Feature};
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Direction, Error, PageRequest, Storage,
+    AccountId, ArchiveFilter, ArchivePage, ArchivedRow, Cause, Direction, Error, PageRequest,
+    Storage, UploadPurpose,
 };
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::{retraction, visible};
+use eider_xmpp::payload::{hints, retraction, visible};
+use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
 
 use super::versions::{Version, changes_of, corrected_id, sender_ids};
 
@@ -19,6 +25,79 @@ const PAGE: PageRequest = PageRequest {
     bytes_max: 1 << 20,
     count_max: 0,
 };
+
+/// The most files of one message that are considered.
+const FILES_MAX: usize = 20;
+/// The length of a file's id, in hexadecimal digits.
+const ID_LENGTH: usize = 32;
+
+/// Limits the concurrent searches, because a command can retract thousands of messages.
+static SEARCHES: Semaphore = Semaphore::const_new(2);
+
+/// The parts of a message's links that could be the ids of uploaded files.
+pub fn ids_in(message: &Stanza) -> Vec<String> {
+    let text = hints::readable_text(message).unwrap_or_default();
+    let is_id =
+        |part: &&str| part.len() == ID_LENGTH && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let mut ids = Vec::from_iter(
+        text.split('/')
+            .filter(is_id)
+            .take(FILES_MAX)
+            .map(str::to_owned),
+    );
+    ids.dedup();
+    ids
+}
+
+/// Deletes a file of a message that a moderator has retracted in `room`, if `writer` has uploaded it for a message, and neither
+/// another of her messages nor one in that room has it. Without a searchable archive, that is unknown, and the file stays.
+///
+/// # Errors
+/// If a query fails.
+pub fn delete_moderated<'a>(
+    storage: &'a dyn Storage,
+    config: &'a Config,
+    room: AccountId,
+    writer: &'a BareJid,
+    file: &'a str,
+) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        let Some(host) = config.host(writer.domain()) else {
+            return Ok(());
+        };
+        if !config.archive.full_text || !host.has(Feature::Archive) {
+            return Ok(());
+        }
+        let _turn = SEARCHES.acquire().await;
+        let Some(upload) = storage.upload_get(file).await? else {
+            return Ok(());
+        };
+        let name = writer.localpart().unwrap_or_default();
+        let is_own = storage.account_id(&host.name, name).await? == Some(upload.account);
+        if !is_own
+            || !matches!(
+                upload.purpose,
+                UploadPurpose::Message | UploadPurpose::Ephemeral
+            )
+        {
+            return Ok(());
+        }
+
+        let filter = ArchiveFilter {
+            text: Some(file.to_owned()),
+            ..ArchiveFilter::default()
+        };
+        let page = storage.archive_query(room, &filter, &PAGE).await?;
+        let is_in_room = is_partial(&page) || !page.rows.is_empty();
+        let service = host.rooms_domain();
+        if is_in_room || is_used(storage, (writer, upload.account), &service, file).await? {
+            return Ok(());
+        }
+        let expired =
+            storage.upload_expire(upload.account, file, clock::timestamp(), Cause::Request);
+        expired.await.map(drop)
+    })
+}
 
 /// Whether the file with this id may be in a message that `owner` has sent and not retracted. Her own archive is searched, and
 /// those of the rooms of `service`.

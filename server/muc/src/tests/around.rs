@@ -17,7 +17,7 @@ use eider_core::sessions::Sessions;
 use eider_core::sessions::mailbox::Queued;
 use eider_core::sessions::step::Step;
 use eider_storage::{
-    ArchiveRetention, Commit, Credentials, MessageKind, NewMessage, OwnerRow, RoomOccupant,
+    ArchiveRetention, Cause, Commit, Credentials, MessageKind, NewMessage, OwnerRow, RoomOccupant,
     RoomsListed, RowFlags, Storage,
 };
 use tokio::sync::watch;
@@ -152,7 +152,7 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
         rows_max: Some(2),
         ..ArchiveRetention::default()
     };
-    let deleted = storage.archive_retain(room, keep, 9).await;
+    let deleted = storage.archive_retain(room, keep, 9, Cause::Request).await;
     assert_eq!(deleted.expect("deleted").rows_deleted, 2);
     let sessions = Arc::new(Sessions::default());
     let mut inside = Vec::new();

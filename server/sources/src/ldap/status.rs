@@ -57,6 +57,14 @@ pub(super) fn disabled_by(entry: &SearchEntry, now: SystemTime) -> Option<&'stat
     })
 }
 
+/// Whether an attribute that [`disabled_by`] has returned is a date.
+pub(super) fn is_expiry(attribute: &str) -> bool {
+    matches!(
+        attribute,
+        "accountExpires" | "pwdEndTime" | "shadowExpire" | "krbPrincipalExpiration"
+    )
+}
+
 /// Formats a time as an LDAP GeneralizedTime (RFC 4517 §3.3.13).
 fn generalized_time(time: SystemTime) -> String {
     let time = OffsetDateTime::from(time);

@@ -25,8 +25,8 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, MissingKeyCount,
-    MissingKeys, PosRange, StatusUpdate, Timestamp,
+    Cause, Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord,
+    MissingKeyCount, MissingKeys, PosRange, StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -254,7 +254,12 @@ impl Accounts for Postgres {
         Ok(())
     }
 
-    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
+    async fn account_remove(
+        &self,
+        id: AccountId,
+        events: &[HookEvent],
+        _cause: Cause,
+    ) -> Result<bool, Error> {
         let mut pooled = self.begin().await?;
         let result = remove(&mut pooled, id).await;
         let removed = hooks::end_with(&mut pooled, result, events).await?;

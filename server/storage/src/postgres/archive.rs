@@ -26,9 +26,9 @@ use super::pool::PooledConnection;
 use super::{Postgres, archive_query, archive_recent, get, scalar, word_index};
 use crate::{
     AccountId, Archive, ArchiveDatabases, ArchiveFilter, ArchiveMetadata, ArchivePage,
-    ArchiveRetention, Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Direction, Error,
-    PageRequest, PosRange, Position, RecentRange, ResendKey, Retained, RowFlags, SentPage, SentRow,
-    Timestamp, Unknown, Watermark,
+    ArchiveRetention, Cause, Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Direction,
+    Error, PageRequest, PosRange, Position, RecentRange, ResendKey, Retained, RowFlags, SentPage,
+    SentRow, Timestamp, Unknown, Watermark,
 };
 
 /// The newest position that the owner `$1` was ever assigned. If that row is deleted, `pos_floor` (the newest position that
@@ -235,6 +235,7 @@ impl Archive for Postgres {
         owner: AccountId,
         retention: ArchiveRetention,
         limit: u32,
+        _cause: Cause,
     ) -> Result<Retained, Error> {
         // Moved rows are the oldest, so they are deleted first. The main database's turn comes when a call deletes none of them.
         let rows_deleted = self.retain_moved(owner, retention, limit).await?;

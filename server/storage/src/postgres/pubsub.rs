@@ -12,7 +12,7 @@ use super::pubsub_events::enqueue;
 use super::{Postgres, get, scalar};
 use crate::tables::check_key;
 use crate::{
-    Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
+    Cause, Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
     PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
 };
 
@@ -164,6 +164,7 @@ impl Pubsub for Postgres {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let mut pooled = self.begin().await?;
         let result = delete(&mut pooled, service, node, notification).await;
@@ -210,7 +211,13 @@ impl Pubsub for Postgres {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
-    async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error> {
+    async fn pubsub_expire(
+        &self,
+        node: i64,
+        limit: u32,
+        now: Timestamp,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         let mut pooled = self.begin_upkeep().await?;
         let result = expire(&mut pooled, node, limit, now).await;
         pooled.end(result).await
@@ -318,6 +325,7 @@ impl Pubsub for Postgres {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        _cause: Cause,
     ) -> Result<u64, Error> {
         let mut pooled = self.begin().await?;
         let result = purge(&mut pooled, service, node, notification).await;

@@ -27,9 +27,9 @@ use super::{Postgres, flag, get, hooks, ids, occupants, scalar};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
-    AccountId, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound, RoomGone,
-    RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
-    Timestamp,
+    AccountId, Cause, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound,
+    RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms,
+    RoomsListed, Timestamp,
 };
 
 // The query for the rooms that meet a condition, with the columns that `record` reads.
@@ -408,6 +408,7 @@ impl Rooms for Postgres {
         room: AccountId,
         gone: Option<&RoomGone>,
         events: &[HookEvent],
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let mut pooled = self.begin().await?;
         let result = destroy(&mut pooled, room.0, gone).await;

@@ -1,7 +1,7 @@
 //! Records of uploaded files on PostgreSQL.
 //!
 //! A row starts as an upload slot, and gets `stored_at` when its file arrives. The purposes 1 and 3 are profile and permanent
-//! files. Other files are *evicted*, oldest first, if the account exceeds its quota: they get `expires_at = 0`, and are deleted
+//! files. Other files are *evicted*, oldest first, if the account exceeds `bytes_max`: they get `expires_at = 0`, and are deleted
 //! later. The row of a deleted file stays, without `stored_at`, because it still counts towards the daily limit.
 
 use async_trait::async_trait;
@@ -10,10 +10,10 @@ use sqlx::postgres::PgRow;
 use super::pool::{PooledConnection, Statement};
 use super::{Postgres, get, scalar};
 use crate::codec::decode_purpose;
-use crate::uploads::{DAY, STEP_ROWS, check_account_quota};
+use crate::uploads::{DAY, STEP_ROWS, check_account_quota, over_quota};
 use crate::{
-    AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
-    Uploads,
+    AccountId, Cause, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload,
+    UploadLimits, Uploads,
 };
 
 fn upload(row: &PgRow) -> Result<Upload, Error> {
@@ -86,15 +86,18 @@ async fn reserve(
     if let Some(first) = scalar::<i64>(pooled.optional(statement).await?)? {
         return Ok(Reserved::NotBefore(Timestamp(first + DAY)));
     }
-    // The bytes that cannot be evicted now (slots awaiting their file, profile and permanent files), and those that never can.
+    // The bytes that cannot be evicted now (slots awaiting their file, profile and permanent files), those that never can, and all.
     let used = "SELECT coalesce(sum(size) FILTER (WHERE stored_at IS NULL OR purpose IN (1, 3)), 0)::bigint,
-                coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0)::bigint FROM upload
+                coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0)::bigint, coalesce(sum(size), 0)::bigint FROM upload
                 WHERE account = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
     let statement = sqlx::query(used)
         .bind(account)
         .bind(upload.made_at.0)
         .bind(upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS).0);
     if let Some(usage) = pooled.optional(statement).await? {
+        if let Some(refusal) = over_quota(upload, limits, get(&usage, 2)?) {
+            return Ok(refusal);
+        }
         check_account_quota(upload, limits, get(&usage, 0)?, get(&usage, 1)?)?;
     }
     if let Some(max) = limits.host_bytes_max {
@@ -221,6 +224,7 @@ impl Uploads for Postgres {
         account: AccountId,
         id: &str,
         now: Timestamp,
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let sql =
             "UPDATE upload SET expires_at = 0 WHERE account = $1 AND id = $2 AND expires_at > $3";

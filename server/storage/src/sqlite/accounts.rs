@@ -13,8 +13,8 @@ use crate::codec::{
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
-    Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord, MissingKeyCount,
-    MissingKeys, Position, StatusUpdate, Timestamp,
+    Cause, Credentials, Error, HOST_ACCOUNTS, HookEvent, LastActivity, LoginRecord,
+    MissingKeyCount, MissingKeys, Position, StatusUpdate, Timestamp,
 };
 
 /// Archive rows of a removed account deleted in one transaction.
@@ -223,7 +223,12 @@ impl Accounts for Sqlite {
         .await
     }
 
-    async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error> {
+    async fn account_remove(
+        &self,
+        id: AccountId,
+        events: &[HookEvent],
+        _cause: Cause,
+    ) -> Result<bool, Error> {
         let events = events.to_vec();
         let removed = self
             .writer

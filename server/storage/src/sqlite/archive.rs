@@ -19,9 +19,9 @@ use super::worker::{Stage, cancel_write};
 use super::{Sqlite, all, blob, optional, resend_keys};
 use crate::packing::stanza_of;
 use crate::{
-    AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, Commit,
-    CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position, RecentRange,
-    ResendKey, Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
+    AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, Cause,
+    Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position,
+    RecentRange, ResendKey, Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
 };
 
 /// The number of accounts scanned in one step of deleting acknowledged rows.
@@ -201,6 +201,7 @@ impl Archive for Sqlite {
         owner: AccountId,
         retention: ArchiveRetention,
         limit: u32,
+        _cause: Cause,
     ) -> Result<Retained, Error> {
         self.write(move |connection| retain(connection, owner, retention, limit))
             .await

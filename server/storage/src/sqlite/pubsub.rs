@@ -12,7 +12,7 @@ use super::pubsub_events::{add_event, enqueue, enqueue_or_drop};
 use super::{Sqlite, all, blob, execute, optional};
 use crate::tables::check_key;
 use crate::{
-    Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
+    Cause, Error, PublishConditions, PublishOutcome, Pubsub, PubsubExtraChanges, PubsubItem,
     PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
 };
 
@@ -186,6 +186,7 @@ impl Pubsub for Sqlite {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let (service, notification) = (service.to_owned(), notification.map(<[u8]>::to_vec));
         self.write(move |connection| {
@@ -262,7 +263,13 @@ impl Pubsub for Sqlite {
             .await
     }
 
-    async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error> {
+    async fn pubsub_expire(
+        &self,
+        node: i64,
+        limit: u32,
+        now: Timestamp,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         self.write(move |connection| {
             // An older server changes a configuration without updating `pubsub_expiry`, so a row of another version is ignored.
             let sql = "SELECT e.seconds FROM pubsub_node n JOIN pubsub_expiry e ON e.node = n.id AND e.version = n.version
@@ -414,6 +421,7 @@ impl Pubsub for Sqlite {
         service: &str,
         node: i64,
         notification: Option<&[u8]>,
+        _cause: Cause,
     ) -> Result<u64, Error> {
         let (service, notification) = (service.to_owned(), notification.map(<[u8]>::to_vec));
         self.write(move |connection| {

@@ -18,9 +18,9 @@ use super::{Sqlite, all, blob, execute, hooks, optional};
 use crate::rooms::{MEMBERSHIP_PAGE, NO_ROOM, ONE_SUBSCRIPTION, memberships};
 use crate::tables::check_key;
 use crate::{
-    AccountId, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound, RoomGone,
-    RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
-    Timestamp,
+    AccountId, Cause, Error, HookEvent, MembershipFilter, Position, RoomAffiliation, RoomFound,
+    RoomGone, RoomMembership, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms,
+    RoomsListed, Timestamp,
 };
 
 const ROOM: &str = "SELECT id, name, config, subject, public, persistent, created_at FROM room";
@@ -376,6 +376,7 @@ impl Rooms for Sqlite {
         room: AccountId,
         gone: Option<&RoomGone>,
         events: &[HookEvent],
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let gone = gone.cloned();
         let events = events.to_vec();

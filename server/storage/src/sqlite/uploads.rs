@@ -1,7 +1,7 @@
 //! Records of uploaded files on SQLite.
 //!
 //! A row starts as an upload slot, and gets `stored_at` when its file arrives. The purposes 1 and 3 are profile and permanent
-//! files. Other files are *evicted*, oldest first, if the account exceeds its quota: they get `expires_at = 0`, and are deleted
+//! files. Other files are *evicted*, oldest first, if the account exceeds `bytes_max`: they get `expires_at = 0`, and are deleted
 //! later. The row of a deleted file stays, without `stored_at`, because it still counts towards the daily limit.
 
 use async_trait::async_trait;
@@ -9,10 +9,10 @@ use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, execute, optional};
 use crate::codec::decode_purpose;
-use crate::uploads::{DAY, STEP_ROWS, check_account_quota};
+use crate::uploads::{DAY, STEP_ROWS, check_account_quota, over_quota};
 use crate::{
-    AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
-    Uploads,
+    AccountId, Cause, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload,
+    UploadLimits, Uploads,
 };
 
 /// Reads a row of `upload`. The inner result is an error if its purpose is invalid.
@@ -66,14 +66,17 @@ impl Uploads for Sqlite {
             if let Some(first) = first {
                 return Ok(Reserved::NotBefore(Timestamp(first + DAY)));
             }
-            // The bytes that cannot be evicted now (those of unfinished uploads too), and those that never can.
+            // The bytes that cannot be evicted now (those of unfinished uploads too), those that never can, and all.
             let used = "SELECT coalesce(sum(size) FILTER (WHERE stored_at IS NULL OR purpose IN (1, 3)), 0),
-                        coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0) FROM upload
+                        coalesce(sum(size) FILTER (WHERE purpose IN (1, 3)), 0), coalesce(sum(size), 0) FROM upload
                         WHERE account = ?1 AND expires_at > ?2 AND (stored_at IS NOT NULL OR made_at > ?3)";
             let open = upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS);
             let values = params![account, upload.made_at.0, open.0];
-            let usage = optional(connection, used, values, |row| Ok((row.get(0)?, row.get(1)?)))?;
-            let (unevictable, lasting) = usage.unwrap_or_default();
+            let usage = optional(connection, used, values, |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
+            let (unevictable, lasting, total) = usage.unwrap_or_default();
+            if let Some(refusal) = over_quota(&upload, limits, total) {
+                return Ok(refusal);
+            }
             check_account_quota(&upload, limits, unevictable, lasting)?;
             if let Some(max) = limits.host_bytes_max
                 && host_bytes(connection, &upload.host, upload.made_at)?.saturating_add(upload.size) > max
@@ -157,6 +160,7 @@ impl Uploads for Sqlite {
         account: AccountId,
         id: &str,
         now: Timestamp,
+        _cause: Cause,
     ) -> Result<bool, Error> {
         let id = id.to_owned();
         let sql =

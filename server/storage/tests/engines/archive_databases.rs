@@ -25,7 +25,8 @@ mod twins;
 use std::time::Duration;
 
 use eider_storage::{
-    ArchiveFilter, ArchiveMover, Config, Direction, Error, Position, PostgresConfig, SqliteConfig,
+    ArchiveFilter, ArchiveMover, Cause, Config, Direction, Error, Position, PostgresConfig,
+    SqliteConfig,
 };
 
 use self::twins::{Side, Twins, days_ago, page};
@@ -235,7 +236,10 @@ async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
             Position(700),
         );
         erased.await.unwrap();
-        storage.account_remove(owners[1], &[]).await.unwrap();
+        storage
+            .account_remove(owners[1], &[], Cause::Request)
+            .await
+            .unwrap();
     }
     for database in ["early", "late"] {
         twins.configure(&[("a", database)]);
@@ -393,7 +397,10 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
 
 async fn remove_first_owner(twins: &Twins) {
     let (storage, owner) = (&twins.postgres.storage, twins.postgres.owners[0]);
-    storage.account_remove(owner, &[]).await.unwrap();
+    storage
+        .account_remove(owner, &[], Cause::Request)
+        .await
+        .unwrap();
     while storage.sweep(NOW).await.unwrap() > 0 {}
 }
 

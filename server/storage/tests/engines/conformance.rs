@@ -259,6 +259,7 @@ macro_rules! conformance {
             sessions::taken_once, sessions::taken_with_watermark, sessions::taken_with_the_watermark_of_archive_rows,
             uploads::upload_life, uploads::uploads_of_a_day, uploads::old_files_make_room, uploads::files_go_with_their_account,
             uploads::files_are_listed_and_expired, uploads::the_oldest_files_are_evicted,
+            uploads::without_eviction_a_full_quota_refuses, uploads::an_open_report_keeps_a_deleted_file, uploads::aged_rows_are_counted,
             maintenance::meta_is_made_once, maintenance::description, maintenance::backup_is_whole,
             maintenance::closed_is_unavailable, strangers::every_call,
         }

@@ -13,8 +13,8 @@ use crate::conformance::{ARCHIVED, account, at_second, commit_of, fill, row};
 use crate::server::Postgres;
 use crate::sqlite::Directory;
 use eider_storage::{
-    AccountId, ArchiveFilter, Config, ContactPolicy, Direction, Error, MetricRow, PageRequest,
-    Position, PostgresConfig, SqliteConfig, StatusUpdate, Storage,
+    AccountId, ArchiveFilter, Cause, Config, ContactPolicy, Direction, Error, MetricRow,
+    PageRequest, Position, PostgresConfig, SqliteConfig, StatusUpdate, Storage,
 };
 
 /// How many rows of the archive have this word.
@@ -54,7 +54,9 @@ async fn create_filled(config: &Config, messages: i64) -> (AccountId, AccountId)
             .await
             .expect("commits");
     }
-    s.account_remove(removed, &[]).await.expect("removes");
+    s.account_remove(removed, &[], Cause::Request)
+        .await
+        .expect("removes");
     s.close().await;
     (alice, removed)
 }

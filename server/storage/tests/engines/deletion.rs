@@ -1,6 +1,6 @@
 //! The cost of deleting an archive in steps on PostgreSQL.
 
-use eider_storage::ArchiveRetention;
+use eider_storage::{ArchiveRetention, Cause};
 
 use crate::conformance::account;
 use crate::failures::open;
@@ -32,7 +32,10 @@ async fn a_step_passes_the_rows_of_earlier_steps_only_once() {
         not_before: None,
         rows_max: Some(1),
     };
-    let retained = s.archive_retain(alice, keep, 10).await.unwrap();
+    let retained = s
+        .archive_retain(alice, keep, 10, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!(retained.rows_deleted, 10);
     let number = |query: &str| sql(query).parse::<i64>().expect("a number");
     let pages = number("SELECT pg_relation_size('archive_default') / 8192");

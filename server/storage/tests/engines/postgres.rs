@@ -8,7 +8,7 @@ use crate::conformance::{Bench, NOW, at_second};
 use crate::server::Postgres;
 use crate::waiting::OtherClient;
 use eider_storage::{
-    Config, PostgresConfig, PublishConditions, PubsubRelation, PubsubRetention, Storage,
+    Cause, Config, PostgresConfig, PublishConditions, PubsubRelation, PubsubRetention, Storage,
 };
 
 /// Takes the schema back to version 5. The loop drops every newer table, but newer columns and functions must be listed.
@@ -105,7 +105,7 @@ async fn expiry_does_not_deadlock_with_a_publication() {
         "expiring",
         "SELECT 1 FROM pubsub_node FOR UPDATE",
         "DELETE FROM pubsub_item",
-        s.pubsub_expire(node, 9, at_second(99)),
+        s.pubsub_expire(node, 9, at_second(99), Cause::Request),
     )
     .await;
     assert_eq!(expired, Ok(0));
@@ -139,6 +139,10 @@ async fn what_an_older_server_configures_holds() {
     let (s, node) = with_a_node("configured").await;
     let configure = "UPDATE pubsub_node SET version = version + 1";
     shared().sql("configured", configure).expect("runs");
-    assert_eq!(s.pubsub_expire(node, 9, at_second(99)).await, Ok(0));
+    assert_eq!(
+        s.pubsub_expire(node, 9, at_second(99), Cause::Request)
+            .await,
+        Ok(0)
+    );
     s.close().await;
 }

@@ -9,7 +9,7 @@ use crate::conformance::{ARCHIVED, Bench, NOW, account, commit_of, message, row}
 use crate::server::new_directory;
 use crate::waiting::TIMEOUT;
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchiveRetention, Commit, Config, SqliteConfig, Storage,
+    AccountId, ArchiveFilter, ArchiveRetention, Cause, Commit, Config, SqliteConfig, Storage,
 };
 
 /// A temporary directory that is removed on drop.
@@ -92,7 +92,9 @@ async fn words_are_found_before_and_after_they_are_indexed() {
         rows_max: Some(0),
         ..Default::default()
     };
-    s.archive_retain(alice, keep, 5000).await.expect("deletes");
+    s.archive_retain(alice, keep, 5000, Cause::Request)
+        .await
+        .expect("deletes");
     assert!(search(&s, alice, "word").await.is_empty());
     s.close().await;
     let s = eider_storage::open(&config).await.expect("opens");

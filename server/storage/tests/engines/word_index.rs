@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use eider_storage::{ArchiveFilter, Commit, Config, PostgresConfig, SqliteConfig};
+use eider_storage::{ArchiveFilter, Cause, Commit, Config, PostgresConfig, SqliteConfig};
 
 use crate::conformance::archive::{BOB, backward, forward};
 use crate::conformance::compact::{check_searches, delete_up_to, fill};
@@ -64,7 +64,7 @@ async fn the_index_forgets_deleted_words_and_survives_a_restore() {
         restored.close().await;
     }
 
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     while s.sweep(at_second(0)).await.unwrap() > 0 {}
     assert_eq!(blocks(), "");
     s.close().await;

@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use eider_base::{clock, random};
 use eider_config::{Config, ConfigWatch};
+use eider_core::automatic;
+use eider_core::automatic::{Pace, PaceWatch, RECORD_DAYS};
 use eider_core::hooks;
 use eider_core::peers::payload::{Activation, Bytestream};
 use eider_storage::{
-    Allowance, Error, Reservation, Storage, Timestamp, Transfer, TransferQuota, TransferQuotas,
+    Allowance, Cause, Error, Reservation, Storage, Timestamp, Transfer, TransferQuota,
+    TransferQuotas,
 };
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep};
@@ -211,7 +214,12 @@ async fn end(
 /// Ends the records of transfers that died with their server, and deletes old records. Runs until it is dropped.
 ///
 /// `started` is when this process began to serve. On a single server, no transfer from before can still be running.
-pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Timestamp) {
+pub async fn maintain(
+    storage: Arc<dyn Storage>,
+    watch: ConfigWatch,
+    pace: PaceWatch,
+    started: Timestamp,
+) {
     loop {
         let config = watch.borrow().clone();
         let stale = clock::timestamp().minus_seconds(STALE_SECONDS);
@@ -220,7 +228,8 @@ pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Ti
         } else {
             stale.max(started)
         };
-        if let Err(error) = clean_up(&*storage, &config, stale).await {
+        let allowed = pace.borrow().clone();
+        if let Err(error) = clean_up(&*storage, &config, &allowed, stale).await {
             // The health check reports a database outage.
             tracing::debug!("cannot clean up the records of transfers: {error}");
         }
@@ -233,20 +242,34 @@ pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Ti
 }
 
 /// Ends the running transfers whose records were last updated before `stale`, and deletes old records and quota counters.
-async fn clean_up(storage: &dyn Storage, config: &Config, stale: Timestamp) -> Result<(), Error> {
+async fn clean_up(
+    storage: &dyn Storage,
+    config: &Config,
+    pace: &Pace,
+    stale: Timestamp,
+) -> Result<(), Error> {
     for mut record in storage.transfer_stale(stale, ROWS_PER_STEP).await? {
         end(storage, config, &mut record, Outcome::Interrupted).await?;
     }
-    let now = clock::timestamp();
-    let before = now.minus_seconds(u64::from(config.file_proxy.record_days) * 86_400);
+    let (Some(now), Some(before)) = (pace.now, pace.cutoff(RECORD_DAYS)) else {
+        return Ok(());
+    };
     // A transfer is charged to the month in which it started, so the counters of the previous month stay too.
     let oldest_month = month(now.minus_seconds(31 * 86_400));
-    while storage
-        .transfer_sweep(before, oldest_month, ROWS_PER_STEP)
-        .await?
-        > 0
-    {
+    let (cause, mut rows) = (Cause::Rule(RECORD_DAYS), 0);
+    loop {
+        match storage
+            .transfer_sweep(before, oldest_month, ROWS_PER_STEP, cause)
+            .await?
+        {
+            0 => break,
+            deleted => rows += deleted,
+        }
         sleep(RETRY_PAUSE).await;
+    }
+    if rows > 0 {
+        let details = serde_json::json!({ "cause": RECORD_DAYS, "records": rows });
+        automatic::record(storage, None, "transfers-expired", details).await;
     }
     Ok(())
 }

@@ -5,15 +5,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::{clock, tasks};
+use eider_base::tasks;
 use eider_config::{Config, Host};
 use eider_core::account::changes::{Account, Change, Error};
-use eider_storage::{AccountFilter, DisabledBy};
+use eider_core::automatic;
+use eider_core::automatic::{PENDING_DAYS, PaceWatch};
+use eider_storage::{AccountFilter, DisabledBy, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
+use serde_json::json;
 
 use super::Registration;
 use crate::pep::token;
@@ -83,22 +86,46 @@ impl Registration {
     }
 
     /// Periodically removes the accounts that have awaited approval for `registration.pending_days`. Never returns.
-    pub async fn expire_pending(self: Arc<Self>) {
+    pub async fn expire_pending(self: Arc<Self>, mut pace: PaceWatch) {
         loop {
             let config = self.parts.config.borrow().clone();
-            for host in &config.hosts {
-                if let Err(error) = self.expire(&config, host).await {
-                    tracing::warn!(host = host.name, %error, "cannot remove accounts that were not approved; will retry");
+            let allowed = pace.borrow().clone();
+            if let Some(before) = allowed.cutoff(PENDING_DAYS) {
+                for host in &config.hosts {
+                    self.expire_and_record(&config, host, before).await;
                 }
             }
-            tokio::time::sleep(EXPIRY_INTERVAL).await;
+            let changed = automatic::rules_changed(&mut pace, &allowed);
+            let _ = tokio::time::timeout(EXPIRY_INTERVAL, changed).await;
         }
     }
 
-    async fn expire(&self, config: &Arc<Config>, host: &Host) -> Result<(), Error> {
-        let seconds = u64::from(config.registration.pending_days) * 86_400;
+    async fn expire_and_record(&self, config: &Arc<Config>, host: &Host, before: Timestamp) {
+        let mut removed = 0;
+        if let Err(error) = self.expire(config, host, before, &mut removed).await {
+            tracing::warn!(host = host.name, %error, "cannot remove accounts that were not approved; will retry");
+        }
+        if removed > 0 {
+            let details = json!({ "cause": PENDING_DAYS, "accounts": removed });
+            automatic::record(
+                &*self.parts.storage,
+                Some(&host.name),
+                "registrations-expired",
+                details,
+            )
+            .await;
+        }
+    }
+
+    async fn expire(
+        &self,
+        config: &Arc<Config>,
+        host: &Host,
+        before: Timestamp,
+        removed: &mut u32,
+    ) -> Result<(), Error> {
         let filter = AccountFilter {
-            created_before: Some(clock::timestamp().minus_seconds(seconds)),
+            created_before: Some(before),
             ..pending()
         };
         for _ in 0..EXPIRED_MAX {
@@ -117,6 +144,7 @@ impl Registration {
             changes
                 .change(config.clone(), account, Change::Remove, None)
                 .await?;
+            *removed += 1;
             tracing::info!(
                 account = jid,
                 "account removed because it was not approved in time"

@@ -26,6 +26,7 @@ const UNLIMITED: UploadLimits = UploadLimits {
     bytes_max: i64::MAX as u64,
     lasting_bytes_max: i64::MAX as u64,
     host_bytes_max: None,
+    evicts: true,
 };
 
 async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Result<()> {

@@ -27,6 +27,7 @@ use super::convert::{self, address, check_xml_text};
 use super::merge::{Key, digest_of, encode};
 use super::owner::{Owner, Values};
 use crate::operations::import::ImportOutcome;
+use crate::runtime::maintenance::pace;
 
 /// The limit on an old id.
 const ID_BYTES_MAX: usize = 256;
@@ -209,6 +210,10 @@ pub(super) async fn store(
     });
     if messages.is_empty() {
         return Ok(());
+    }
+    if let Some(oldest) = messages.iter().map(|old| old.message.at).min() {
+        let oldest = convert::time(Some(oldest));
+        pace::hold_for_import(storage, owner.config, &owner.host.name, oldest).await?;
     }
     owner.is_changed = true;
     if owner.accounts.sessions.is_empty() {

@@ -15,7 +15,7 @@ use eider_config::Limits;
 use eider_import::record::{Item, Node};
 use eider_pubsub::{AccessModel, Amount, NodeConfig, pep_items_max};
 use eider_storage::{
-    Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
+    Cause, Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode, PubsubRelation,
     PubsubRetention, Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
@@ -217,7 +217,9 @@ async fn put_node(
                 .into());
         }
         if let Some(node) = storage.pubsub_node(service, name).await? {
-            storage.pubsub_delete(service, node.id, None).await?;
+            storage
+                .pubsub_delete(service, node.id, None, Cause::Request)
+                .await?;
         }
         return Ok(());
     };

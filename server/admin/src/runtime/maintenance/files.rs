@@ -2,8 +2,8 @@
 //! leaves files without a row and rows without a file alone, because the other half may return (see `operations/stores.rs`).
 //!
 //! An upload slot's row is created before its file is uploaded. An *arrival* is a file that a client has put in the bucket under
-//! a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its row as stored. `now` is `None`
-//! until the system clock has run for an hour without a jump, and nothing is then deleted by age.
+//! a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its row as stored. `now` is the time
+//! of the [pace](super::pace). If it is `None`, nothing is deleted by age.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -11,25 +11,32 @@ use std::time::Duration;
 
 use eider_base::metrics::Metrics;
 use eider_base::{clock, retry};
-use eider_config::ConfigWatch;
+use eider_config::{Config, ConfigWatch};
+use eider_core::automatic;
+use eider_core::automatic::PaceWatch;
 use eider_storage::{Storage, Timestamp};
-use eider_uploads::store;
 use eider_uploads::store::direct_uploads::Slot;
 use eider_uploads::store::{
     Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, direct_uploads,
 };
+use eider_uploads::{quota, store};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
+use serde_json::json;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{ClockMonitor, PAUSE};
+use super::PAUSE;
 
 /// How often expired files are deleted. It is short, so that the files of a removed account disappear soon.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How often a batch of a directory is searched for partial files. A batch has the ids that begin with the same two hex digits.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the deleted files that open reports keep are checked again.
+const REPORTED_INTERVAL: Duration = Duration::from_secs(45);
+/// The passes within this time share one entry in the audit log, so that they do not push others out.
+const AUDIT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// An arrival without a valid slot is deleted after this time, in which any other server that knows it has finalised it.
 const ARRIVAL_WAIT: Duration = Duration::from_secs(25);
 /// Direct uploads that are registered concurrently.
@@ -70,6 +77,7 @@ pub fn run(
     storage: Arc<dyn Storage>,
     files: Arc<Files>,
     config: ConfigWatch,
+    pace: PaceWatch,
     metrics: Arc<Metrics>,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
@@ -83,9 +91,10 @@ pub fn run(
         });
 
         loop {
-            let quota = config.borrow().uploads.quota_bytes;
+            let current = config.borrow().clone();
+            let now = pace.borrow().now;
             tokio::select! {
-                () = state.pass(&*storage, &files, quota) => {}
+                () = state.pass(&*storage, &files, &current, now) => {}
                 () = stop.cancelled() => return,
             }
             tokio::select! {
@@ -98,7 +107,6 @@ pub fn run(
 
 /// What one pass leaves for the next.
 struct State {
-    monitor: ClockMonitor,
     claim: Claim,
     /// Whether this database holds the store; `None` until that is known.
     is_held: Arc<Mutex<Option<bool>>>,
@@ -110,12 +118,17 @@ struct State {
     /// The next batch to search for partial files.
     batch: u8,
     searched_at: Instant,
+    /// The deleted files that open reports keep, and when this was last emptied.
+    reported: HashSet<String>,
+    reported_at: Instant,
+    /// The deleted files that the audit log does not have yet, and the time of its last entry.
+    unrecorded: usize,
+    recorded_at: Option<Instant>,
 }
 
 impl State {
     fn new() -> State {
         State {
-            monitor: ClockMonitor::new(clock::timestamp(), Instant::now()),
             claim: Claim::default(),
             is_held: Arc::default(),
             invalid_arrivals: HashMap::new(),
@@ -123,13 +136,25 @@ impl State {
             stuck_passes: 0,
             batch: 0,
             searched_at: Instant::now(),
+            reported: HashSet::new(),
+            reported_at: Instant::now(),
+            unrecorded: 0,
+            recorded_at: None,
         }
     }
 
-    async fn pass(&mut self, storage: &dyn Storage, files: &Files, quota: u64) {
-        let time = clock::timestamp();
-        let is_steady = self.monitor.is_steady(time, Instant::now());
+    async fn pass(
+        &mut self,
+        storage: &dyn Storage,
+        files: &Files,
+        config: &Config,
+        now: Option<Timestamp>,
+    ) {
         let Some(store) = files.store() else { return };
+        // The health check reports a database that fails.
+        let Ok(quota) = quota::eviction_limit(storage, config).await else {
+            return;
+        };
         if let Backend::Bucket(bucket) = store.backend() {
             let registered = self.register_direct_uploads(storage, bucket, quota).await;
             log_result("registering direct uploads", registered.map(|()| 0));
@@ -137,10 +162,9 @@ impl State {
 
         // Without a permit, the rows stay too, so that their files are deleted after an adoption.
         let permit = self.permit(storage, files).await;
-        let now = (is_steady && permit.is_some()).then_some(time);
+        let now = if permit.is_some() { now } else { None };
         if let Some(permit) = &permit {
-            let removed = remove_expired(storage, permit, now).await;
-            report_removal(removed, &mut self.stuck_passes);
+            self.remove_and_record(storage, permit, now).await;
             let removed = self.remove_invalid_arrivals(permit).await;
             log_result("deleting direct uploads without a valid slot", removed);
         }
@@ -157,6 +181,33 @@ impl State {
             log_result("deleting partial uploads", removed);
             self.batch = self.batch.wrapping_add(1);
             self.searched_at = Instant::now();
+        }
+    }
+
+    async fn remove_and_record(
+        &mut self,
+        storage: &dyn Storage,
+        permit: &Permit<'_>,
+        now: Option<Timestamp>,
+    ) {
+        if self.reported_at.elapsed() >= REPORTED_INTERVAL {
+            self.reported.clear();
+            self.reported_at = Instant::now();
+        }
+        let removed = remove_unreported(storage, permit, now, &mut self.reported).await;
+        if let Ok(files) = &removed {
+            self.unrecorded += files;
+        }
+        report_removal(removed, &mut self.stuck_passes);
+
+        let is_due = self
+            .recorded_at
+            .is_none_or(|at| at.elapsed() >= AUDIT_INTERVAL);
+        if self.unrecorded > 0 && is_due {
+            let details = json!({ "cause": "expired, evicted or deleted on request", "files": self.unrecorded });
+            automatic::record(storage, None, "files-deleted", details).await;
+            self.unrecorded = 0;
+            self.recorded_at = Some(Instant::now());
         }
     }
 
@@ -296,20 +347,34 @@ pub(crate) async fn remove_expired(
     permit: &Permit<'_>,
     now: Option<Timestamp>,
 ) -> Result<usize, Error> {
+    remove_unreported(storage, permit, now, &mut HashSet::new()).await
+}
+
+/// Does the work of [`remove_expired`]. It skips the files in `reported`, and adds those that an open report keeps.
+async fn remove_unreported(
+    storage: &dyn Storage,
+    permit: &Permit<'_>,
+    now: Option<Timestamp>,
+    reported: &mut HashSet<String>,
+) -> Result<usize, Error> {
     let store = permit.store();
     let now = now.unwrap_or_default();
     let (mut files, mut failure) = (0, None);
     let (mut stuck, mut stuck_time) = (HashSet::new(), Duration::ZERO);
     while stuck.len() < STUCK_FILES_MAX && stuck_time < STUCK_TIME_MAX {
-        let limit = FILES_PER_STEP + stuck.len() as u32;
+        let limit = FILES_PER_STEP + (stuck.len() + reported.len()) as u32;
         let mut ended = storage.upload_ended(now, limit).await?;
-        ended.retain(|id| !stuck.contains(id));
+        ended.retain(|id| !stuck.contains(id) && !reported.contains(id));
         if ended.is_empty() {
             break;
         }
 
         let mut removed = Vec::new();
         for id in ended {
+            if storage.upload_is_reported(&id).await? {
+                reported.insert(id);
+                continue;
+            }
             let began = Instant::now();
             let Err(error) = store.remove(&id).await else {
                 removed.push(id);
@@ -370,6 +435,7 @@ mod tests {
         bytes_max: 9,
         lasting_bytes_max: 9,
         host_bytes_max: None,
+        evicts: true,
     };
 
     fn slot(account: AccountId, id: &str, made_at: Timestamp, expires_at: Timestamp) -> Upload {

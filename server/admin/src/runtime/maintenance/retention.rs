@@ -1,15 +1,16 @@
 //! Applies the retention and quota of archives (XEP-0313 §3.2) to the accounts and rooms of a host.
 
 use eider_base::retry;
-use eider_config::{Config, Host};
+use eider_config::Host;
+use eider_core::automatic::{Pace, QUOTA_MESSAGES, RETENTION_DAYS, retention_of};
 use eider_muc::RoomConfig;
 use eider_storage::{
-    AccountId, ArchiveRetention, Error, RoomRecord, RoomsListed, Storage, Timestamp,
+    AccountId, ArchiveRetention, Cause, Error, RoomRecord, RoomsListed, Storage, Timestamp,
 };
 
 use super::{PAUSE, ROWS_PER_STEP};
 
-const OWNERS_PER_STEP: u32 = 200;
+pub(super) const OWNERS_PER_STEP: u32 = 200;
 
 /// The time of the oldest message to keep. There is none if `days` is 0, or if the clock is not trusted.
 fn oldest_to_keep(days: u32, now: Option<Timestamp>) -> Option<Timestamp> {
@@ -18,19 +19,19 @@ fn oldest_to_keep(days: u32, now: Option<Timestamp>) -> Option<Timestamp> {
 }
 
 /// The retention and quota for the archives of a host.
-pub(super) fn of_host(config: &Config, host: &Host, now: Option<Timestamp>) -> ArchiveRetention {
-    let days = host
-        .archive_retention_days
-        .unwrap_or(config.archive.retention_days);
-    let quota = config.archive.quota_messages;
+pub(super) fn of_host(pace: &Pace, host: &Host) -> ArchiveRetention {
     ArchiveRetention {
-        not_before: oldest_to_keep(days, now),
-        rows_max: (quota > 0).then(|| quota.into()),
+        not_before: pace.cutoff(&retention_of(&host.name)),
+        rows_max: pace.limit(QUOTA_MESSAGES).map(u64::from),
     }
 }
 
 /// The retention and quota for a room's archive. A room's owners can shorten the retention of its host, but not extend it.
-fn of_room(room: &RoomRecord, host: ArchiveRetention, now: Option<Timestamp>) -> ArchiveRetention {
+pub(super) fn of_room(
+    room: &RoomRecord,
+    host: ArchiveRetention,
+    now: Option<Timestamp>,
+) -> ArchiveRetention {
     let config: RoomConfig = serde_json::from_slice(&room.settings.config).unwrap_or_default();
     ArchiveRetention {
         not_before: host
@@ -96,7 +97,8 @@ pub(super) async fn retain_reported(
 
     let mut rows = 0;
     loop {
-        let step = storage.report_copies_expire(host, before, ROWS_PER_STEP);
+        let step =
+            storage.report_copies_expire(host, before, ROWS_PER_STEP, Cause::Rule(RETENTION_DAYS));
         match step.await? {
             0 => return Ok(rows),
             deleted => rows += deleted,
@@ -120,7 +122,7 @@ async fn retain_all(
     owners.retain(|(owner, _)| due.contains(owner));
     let (mut rows, mut failure) = (0, None);
     for (owner, keep) in owners {
-        match retain(storage, owner, keep).await {
+        match retain(storage, owner, keep, Cause::Rule(RETENTION_DAYS)).await {
             Ok(deleted) => rows += deleted,
             Err(error) => {
                 storage.ping().await?;
@@ -140,10 +142,13 @@ pub(crate) async fn retain(
     storage: &dyn Storage,
     owner: AccountId,
     keep: ArchiveRetention,
+    cause: Cause,
 ) -> Result<u64, Error> {
     let mut rows = 0;
     loop {
-        let step = storage.archive_retain(owner, keep, ROWS_PER_STEP).await?;
+        let step = storage
+            .archive_retain(owner, keep, ROWS_PER_STEP, cause)
+            .await?;
         rows += step.rows_deleted;
         if !step.more {
             return Ok(rows);

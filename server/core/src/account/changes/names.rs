@@ -4,7 +4,7 @@ use aws_lc_rs::hmac;
 use eider_base::{clock, random};
 use eider_config::{Action, Config};
 use eider_net::stream::Kick;
-use eider_storage::{DisabledBy, Error, Storage, Timestamp};
+use eider_storage::{DisabledBy, Error, StatusUpdate, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
 
@@ -19,7 +19,7 @@ const SALT_KEY: &str = "name_salt";
 pub enum Mark<'a> {
     /// The account was removed, and its name is still reserved, because other servers still trust the address.
     Held(&'a Account),
-    /// The account was last disabled, which ends its console sessions.
+    /// The account was last disabled, which ends its console sessions and begins a suspension.
     Disabled(&'a Account),
     /// The account's JWTs were last revoked, or the account was erased. Tokens that were issued until then are refused.
     TokensRevoked(&'a Account),
@@ -131,6 +131,11 @@ impl AccountChanges {
         let Some(found) = storage.account_show(host, name).await? else {
             return Ok(());
         };
+        // The end of a suspension keeps the time of its beginning.
+        if found.disabled && matches!(change, Change::Update(StatusUpdate::DisabledBySource(true)))
+        {
+            return Ok(());
+        }
         if !matches!(change, Change::Remove) {
             return Mark::Disabled(account).set(storage).await;
         }

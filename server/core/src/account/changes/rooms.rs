@@ -4,7 +4,9 @@
 //! room from the database, and stores the change itself if it is not there yet.
 
 use eider_config::Config;
-use eider_storage::{AccountId, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp};
+use eider_storage::{
+    AccountId, Cause, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp,
+};
 use eider_xmpp::jid::BareJid;
 
 use super::{AccountChanges, ROOM_HELD_MICROS};
@@ -38,7 +40,9 @@ impl AccountChanges {
         match self.storage.room_find(room.domain(), name, now).await? {
             Some(RoomFound::Room(found, ..)) => {
                 let events = room_members::destroyed(&*self.storage, config, room).await?;
-                let destroyed = self.storage.room_destroy(found.id, Some(&gone), &events);
+                let destroyed =
+                    self.storage
+                        .room_destroy(found.id, Some(&gone), &events, Cause::Consequence);
                 destroyed.await.map(drop)
             }
             _ => Ok(()),

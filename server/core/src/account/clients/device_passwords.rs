@@ -6,7 +6,7 @@
 use eider_config::Config;
 use eider_config::sources::SourceKind;
 use eider_net::stream::Kick;
-use eider_storage::{AccountId, DevicePassword, Error, LoginRecord, Storage};
+use eider_storage::{AccountId, Cause, DevicePassword, Error, LoginRecord, Storage};
 use eider_xmpp::jid::BareJid;
 
 use super::{Client, Clients};
@@ -98,7 +98,11 @@ impl Clients {
             // The fingerprint identifies the password under which a client got its login tokens. For a device password, it is the
             // id. Removing the client deletes its tokens, and returns its resource.
             if record.keys_fingerprint == id {
-                resources.extend(storage.client_remove(login.id, &record.id).await?);
+                resources.extend(
+                    storage
+                        .client_remove(login.id, &record.id, Cause::Request)
+                        .await?,
+                );
                 self.0.presence.client_revoked(account, &record.id).await;
             }
         }

@@ -100,9 +100,9 @@ impl SourcedAccounts {
             // The account is already disabled, and stays so.
             _ if login.disabled => return Ok(()),
             Answer::Disabled => vec![StatusUpdate::DisabledBySource(true)],
-            // The source does not know the name, or has given it to another person (`Mismatch`). A single answer does not prove
-            // that the source works, so the account is only suspended: it is disabled, but keeps its devices.
-            Answer::Absent | Answer::Mismatch => vec![StatusUpdate::Suspend],
+            // The source does not know the name, or has given it to another person (`Mismatch`). The source or the clock may be
+            // wrong, so the account is only suspended: it is disabled, but keeps its devices.
+            Answer::Absent | Answer::Expired | Answer::Mismatch => vec![StatusUpdate::Suspend],
             // The source cannot tell.
             _ => return Ok(()),
         };

@@ -9,25 +9,30 @@
 //! disables them.
 //!
 //! There are two ways to disable an account. `DisabledBySource(true)` also revokes its devices. `Suspend` keeps them, and is used
-//! if the source may be mistaken. "The provider" is a source of the kind OpenID Connect.
+//! if the source may be mistaken; see `suspension.rs`. "The provider" is a source of the kind OpenID Connect.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::metrics::Metrics;
 use eider_config::Config;
 use eider_config::sources::{SourceKind, SourceSettings};
 use eider_sources::{Fault, Found, HostSource, Source, Steps};
 use eider_storage::{
-    AccountId, AccountSource, AccountStatus, AccountSummary, DisabledBy, StatusUpdate,
+    AccountId, AccountSource, AccountStatus, AccountSummary, DisabledBy, StatusUpdate, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
 use futures_util::future::{BoxFuture, join_all};
+use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{MISMATCH, SourcedAccounts, activation_updates};
+use super::suspension::{Shares, Suspension};
+use super::{MISMATCH, SourcedAccounts, activation_updates, suspension};
 use crate::account::changes::Change;
+use crate::automatic;
+use crate::automatic::PaceWatch;
 
 /// The number of accounts that are read at once. A round also fails after this many consecutive errors of the source.
 const PAGE_SIZE: u32 = 50;
@@ -45,6 +50,8 @@ const REFUSES_ALL: &str = "the provider refuses the refresh tokens of all users,
 pub(super) enum Answer {
     Allowed,
     Disabled,
+    /// Disabled by a date.
+    Expired,
     Absent,
     /// Somebody else has the name now.
     Mismatch,
@@ -67,6 +74,14 @@ struct Pass {
     source_works: bool,
     /// The number of accounts that stayed enabled only because the source was not yet known to work.
     deferred_disables: u32,
+    /// The number of suspended accounts that kept their devices for the same reason.
+    deferred_revocations: u32,
+    /// The time of the pace, by which suspensions end.
+    now: Option<Timestamp>,
+    /// The number of accounts that are absent or expired, and were suspended within the last seven days.
+    recent_suspensions: u64,
+    /// The number of accounts for each kind of change that the round has made.
+    changes: BTreeMap<&'static str, u64>,
 }
 
 /// The accounts that a pass has yet to check.
@@ -78,14 +93,23 @@ enum RemainingAccounts {
 
 impl SourcedAccounts {
     /// Checks every host that has a source, until it is dropped. Only the keeper runs this.
-    pub fn recheck(self: Arc<Self>) -> BoxFuture<'static, ()> {
+    pub fn recheck(self: Arc<Self>, pace: PaceWatch, metrics: &Metrics) -> BoxFuture<'static, ()> {
+        let shares = suspension::measure(metrics);
         Box::pin(async move {
             let mut config = self.config.clone();
             loop {
                 let hosts = checked_hosts(&config.borrow_and_update());
+                shares
+                    .lock()
+                    .retain(|name, _| hosts.iter().any(|(host, _)| host == name));
                 let mut tasks = JoinSet::new();
                 for (host, _) in &hosts {
-                    tasks.spawn(self.clone().check_periodically(host.clone()));
+                    let this = self.clone();
+                    tasks.spawn(this.check_periodically(
+                        host.clone(),
+                        pace.clone(),
+                        shares.clone(),
+                    ));
                 }
                 let changed = config.wait_for(|now| checked_hosts(now) != hosts);
                 if changed.await.is_err() {
@@ -97,12 +121,22 @@ impl SourcedAccounts {
 
     /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round
     /// itself.
-    async fn check_periodically(self: Arc<Self>, host: String) {
+    async fn check_periodically(self: Arc<Self>, host: String, pace: PaceWatch, shares: Shares) {
         while let Some(source) = self.sources.of(&host) {
             let seconds = source.settings.recheck_seconds.max(1);
             let (began, interval) = (Instant::now(), Duration::from_secs(seconds.into()) / 2);
-            let result = self.check_host(&source).await;
+            let now = pace.borrow().now;
+            let mut pass = Pass {
+                now,
+                ..Pass::default()
+            };
+            let result = self.check_host(&source, &mut pass).await;
             drop(source);
+            self.record_changes(&host, &pass).await;
+            if result.is_ok() {
+                self.measure_share(&host, pass.recent_suspensions, &shares)
+                    .await;
+            }
             match result {
                 Ok(()) if began.elapsed() > interval => {
                     tracing::warn!(
@@ -120,13 +154,34 @@ impl SourcedAccounts {
         }
     }
 
+    async fn record_changes(&self, host: &str, pass: &Pass) {
+        if !pass.changes.is_empty() {
+            let details = json!({ "cause": "the account source", "accounts": pass.changes });
+            automatic::record(
+                &*self.changes.storage,
+                Some(host),
+                "accounts-rechecked",
+                details,
+            )
+            .await;
+        }
+    }
+
+    async fn measure_share(&self, host: &str, suspended: u64, shares: &Shares) {
+        if suspended == 0 {
+            shares.lock().remove(host);
+        } else if let Ok(all) = self.changes.storage.account_count(host).await {
+            shares.lock().insert(host.to_owned(), (suspended, all));
+        }
+    }
+
     /// Checks a host's accounts once. If the first pass left accounts enabled because the source was not yet known to work, a
     /// second pass disables them, unless the source seems to be broken.
-    async fn check_host(&self, source: &HostSource) -> Result<(), Fault> {
-        let mut pass = Pass::default();
-        self.check_all_accounts(source, &mut pass).await?;
+    async fn check_host(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
+        self.check_all_accounts(source, pass).await?;
         // A web service has been asked only about the active accounts, so ask it about some others before distrusting it.
-        if source.kind == SourceKind::Http && !pass.source_works && pass.deferred_disables > 0 {
+        let has_deferred = pass.deferred_disables + pass.deferred_revocations > 0;
+        if source.kind == SourceKind::Http && !pass.source_works && has_deferred {
             pass.source_works = self.knows_anybody(source).await?;
         }
         let is_provider = source.oidc().is_some();
@@ -148,9 +203,10 @@ impl SourcedAccounts {
         if let Some(suspected_fault) = suspected_fault {
             return Err(suspected_fault);
         }
-        if pass.deferred_disables > 0 {
+        if pass.deferred_disables > 0 || (pass.source_works && has_deferred) {
             pass.source_works = true;
-            self.check_all_accounts(source, &mut pass).await?;
+            pass.recent_suspensions = 0;
+            self.check_all_accounts(source, pass).await?;
         }
         Ok(())
     }
@@ -163,7 +219,7 @@ impl SourcedAccounts {
             .account_list(&source.host, None, None, PAGE_SIZE)
             .await;
         for account in sample.map_err(Fault::new)? {
-            if let Some(Answer::Allowed | Answer::Disabled) =
+            if let Some(Answer::Allowed | Answer::Disabled | Answer::Expired) =
                 ask_source(self, source, &account).await.transpose()?
             {
                 return Ok(true);
@@ -235,13 +291,17 @@ impl SourcedAccounts {
             }
             for (account, answer) in page.iter().zip(answers) {
                 match answer {
-                    None => self.update(account, local_updates(source, account)).await,
+                    None => {
+                        self.update(account, local_updates(source, account), pass)
+                            .await
+                    }
                     Some(Ok(answer)) => {
                         has_answer = true;
                         faults.clear();
-                        let updates =
+                        let mut updates =
                             pass.updates(super::stored_kind(source.kind), account, answer);
-                        self.update(account, updates).await;
+                        updates.extend(self.end_suspension(account, answer, pass).await);
+                        self.update(account, updates, pass).await;
                     }
                     Some(Err(fault)) => faults.push(fault),
                 }
@@ -262,12 +322,13 @@ impl SourcedAccounts {
     ) -> Result<Answer, Fault> {
         let (person, answer) = match self.find(source, account).await? {
             Found::Exists(person) => (person, Answer::Allowed),
+            Found::Disabled(person) if person.is_expired => (person, Answer::Expired),
             Found::Disabled(person) => (person, Answer::Disabled),
             Found::Absent => return Ok(Answer::Absent),
             Found::CannotTell => return Ok(Answer::CannotTell),
         };
         // A source need not show the id of a disabled user.
-        if answer == Answer::Disabled && person.id.is_none() {
+        if answer != Answer::Allowed && person.id.is_none() {
             return Ok(answer);
         }
         // An account is bound to the id of its person in the source, because a name can be given to somebody else. `claim`
@@ -279,13 +340,48 @@ impl SourcedAccounts {
         Ok(if is_own { answer } else { Answer::Mismatch })
     }
 
-    async fn update(&self, account: &AccountSummary, updates: Vec<StatusUpdate>) {
+    /// The update that revokes the devices of an account which has been suspended for long enough.
+    async fn end_suspension(
+        &self,
+        account: &AccountSummary,
+        answer: Answer,
+        pass: &mut Pass,
+    ) -> Option<StatusUpdate> {
+        let is_doubtful = matches!(answer, Answer::Absent | Answer::Expired);
+        if !account.disabled || !(is_doubtful || answer == Answer::Disabled) {
+            return None;
+        }
+        // The next round tries again.
+        let found = suspension::of(&*self.changes.storage, account, pass.now)
+            .await
+            .ok()?;
+        match found {
+            Suspension::Recent => pass.recent_suspensions += u64::from(is_doubtful),
+            Suspension::Overdue if pass.source_works => {
+                return Some(StatusUpdate::DisabledBySource(true));
+            }
+            Suspension::Overdue => pass.deferred_revocations += 1,
+            Suspension::Old => {}
+        }
+        None
+    }
+
+    async fn update(&self, account: &AccountSummary, updates: Vec<StatusUpdate>, pass: &mut Pass) {
         for update in updates {
             let Ok(jid) = BareJid::new(Some(&account.localpart), &account.host) else {
                 return;
             };
-            if let Err(error) = self.change(&jid, Change::Update(update)).await {
-                tracing::warn!(account = %jid, %error, "cannot apply the source's answer to an account; will retry");
+            let kind = match update {
+                StatusUpdate::Suspend => "suspended",
+                StatusUpdate::DisabledBySource(true) => "revoked",
+                StatusUpdate::DisabledBySource(false) => "enabled",
+                _ => "reassigned",
+            };
+            match self.change(&jid, Change::Update(update)).await {
+                Ok(()) => *pass.changes.entry(kind).or_default() += 1,
+                Err(error) => {
+                    tracing::warn!(account = %jid, %error, "cannot apply the source's answer to an account; will retry");
+                }
             }
         }
     }
@@ -348,7 +444,7 @@ impl Pass {
         account: &AccountSummary,
         answer: Answer,
     ) -> Vec<StatusUpdate> {
-        self.source_works |= matches!(answer, Answer::Allowed | Answer::Disabled);
+        self.source_works |= matches!(answer, Answer::Allowed | Answer::Disabled | Answer::Expired);
         match answer {
             // This assigns the account to this kind of source, and enables it if a source had disabled it.
             Answer::Allowed | Answer::Unexpired => activation_updates(&account.status, kind),
@@ -364,9 +460,11 @@ impl Pass {
                 vec![StatusUpdate::Suspend]
             }
             Answer::Refused | Answer::Revoked => vec![StatusUpdate::Suspend],
-            Answer::Disabled | Answer::Absent | Answer::Unverifiable => {
-                vec![StatusUpdate::DisabledBySource(true)]
+            Answer::Absent | Answer::Expired => {
+                self.recent_suspensions += 1;
+                vec![StatusUpdate::Suspend]
             }
+            Answer::Disabled | Answer::Unverifiable => vec![StatusUpdate::DisabledBySource(true)],
         }
     }
 }

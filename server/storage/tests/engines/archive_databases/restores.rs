@@ -30,8 +30,8 @@ mod world;
 use std::time::Duration;
 
 use eider_storage::{
-    ArchiveFilter, ArchiveMover, Config, Direction, ErasedRooms, Error, Members, PostgresConfig,
-    Run, Timestamp,
+    ArchiveFilter, ArchiveMover, Cause, Config, Direction, ErasedRooms, Error, Members,
+    PostgresConfig, Run, Timestamp,
 };
 
 use self::world::{Archive, MAIN, ROOM, World, archives};
@@ -186,7 +186,7 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     let stored = world.stored_rows().await;
     let copy = world.open_copy(MAIN).await;
     // This gives the copy's mover rows to delete, which the original still needs.
-    copy.account_remove(world.model.archives[1].id, &[])
+    copy.account_remove(world.model.archives[1].id, &[], Cause::Request)
         .await
         .unwrap();
     let databases = copy.archive_databases().unwrap();
@@ -245,7 +245,9 @@ async fn a_copy_in_another_location_deletes_only_after_an_adoption_even_if_the_o
     world.storage.close().await;
     let copy = world.open_copy(MAIN).await;
     let erased = world.model.archives[1].clone();
-    copy.account_remove(erased.id, &[]).await.unwrap();
+    copy.account_remove(erased.id, &[], Cause::Request)
+        .await
+        .unwrap();
     while copy.sweep(Timestamp(0)).await.unwrap() > 0 {}
     let databases = copy.archive_databases().unwrap();
     let erasure = databases.erase(&erased.address, ErasedRooms::None);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use eider_storage::{
     AccountId, ArchiveDatabases, ArchiveFilter, ArchiveFormat, ArchiveMover, ArchiveRetention,
-    Commit, Config, Direction, PageRequest, Position, PostgresConfig, SqliteConfig, Storage,
+    Cause, Commit, Config, Direction, PageRequest, Position, PostgresConfig, SqliteConfig, Storage,
     Synchronous, Timestamp,
 };
 
@@ -296,7 +296,12 @@ impl Twins {
         };
         for Side { storage, owners } in [&self.postgres, &self.sqlite] {
             for due in storage.archive_due(&[(owners[owner], keep)]).await.unwrap() {
-                while storage.archive_retain(due, keep, 90).await.unwrap().more {}
+                while storage
+                    .archive_retain(due, keep, 90, Cause::Request)
+                    .await
+                    .unwrap()
+                    .more
+                {}
             }
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ApiToken, AuditEntry, Error, InvitationRecord};
+use eider_storage::{ApiToken, AuditEntry, Cause, Error, InvitationRecord};
 
 use super::*;
 
@@ -140,13 +140,16 @@ pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
     let mut counts = s.audit_counts().await.unwrap();
     counts.sort();
     assert_eq!(counts, [(None, 1), (Some("one".to_owned()), 2)]);
-    assert_eq!(s.audit_sweep("id3", 1).await.unwrap(), 1);
-    assert_eq!(s.audit_sweep("id3", 9).await.unwrap(), 1);
+    assert_eq!(s.audit_sweep("id3", 1, Cause::Request).await.unwrap(), 1);
+    assert_eq!(s.audit_sweep("id3", 9, Cause::Request).await.unwrap(), 1);
     assert_eq!(list(None, "z", 9).await, [entry(3, Some("one"))]);
     s.audit_put(&entry(2, None)).await.unwrap();
     s.audit_put(&entry(4, Some("one"))).await.unwrap();
-    assert_eq!(s.audit_drop(Some("one"), 1).await.unwrap(), 1);
-    assert_eq!(s.audit_drop(None, 9).await.unwrap(), 1);
+    assert_eq!(
+        s.audit_drop(Some("one"), 1, Cause::Request).await.unwrap(),
+        1
+    );
+    assert_eq!(s.audit_drop(None, 9, Cause::Request).await.unwrap(), 1);
     assert_eq!(list(None, "z", 9).await, [entry(4, Some("one"))]);
 }
 
@@ -180,7 +183,10 @@ pub async fn values_are_swapped_removed_and_erased_with_their_host(bench: &mut B
     s.meta_set(other, b"1").await.unwrap();
     assert!(s.meta_swap(own, b"1", b"2").await.unwrap());
     assert!(!s.meta_swap(own, b"1", b"3").await.unwrap());
-    assert_eq!(s.host_erase_step("one", 9).await.unwrap(), 1);
+    assert_eq!(
+        s.host_erase_step("one", 9, Cause::Request).await.unwrap(),
+        1
+    );
     assert!(!s.meta_remove(own).await.unwrap());
     assert!(s.meta_remove(other).await.unwrap());
 }

@@ -10,8 +10,8 @@
 use std::sync::Arc;
 
 use eider_storage::{
-    AccountFilter, AccountId, AccountOrigin, AccountSource, ContactPolicy, DisabledBy, Expect,
-    InvitationRecord, RosterItem, StatusUpdate, Storage, StrangerAttempt, StrangerVerdict,
+    AccountFilter, AccountId, AccountOrigin, AccountSource, Cause, ContactPolicy, DisabledBy,
+    Expect, InvitationRecord, RosterItem, StatusUpdate, Storage, StrangerAttempt, StrangerVerdict,
     Subscription, Trust,
 };
 
@@ -172,7 +172,7 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     // of a was renewed a day later.
     while s.sweep(at_second(6 * DAY + 1)).await.unwrap() > 0 {}
     assert_eq!(s.stranger_list(eve, "", 9).await.unwrap(), ["a@x", "d@x"]);
-    s.host_erase_step(HOST, 9).await.unwrap();
+    s.host_erase_step(HOST, 9, Cause::Request).await.unwrap();
     assert!(s.stranger_list(eve, "", 9).await.unwrap().is_empty());
 }
 
@@ -201,7 +201,11 @@ pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
     // Only the removal of a disabled account frees its part of the limit. Otherwise a spammer could free it by removing each
     // account after use.
     let newcomer = as_new(account(s, "late").await);
-    assert!(s.account_remove(winners[0], &[]).await.unwrap());
+    assert!(
+        s.account_remove(winners[0], &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     assert!(s.stranger_list(winners[0], "", 9).await.unwrap().is_empty());
     assert_eq!(
         s.stranger_approach(&newcomer).await.unwrap(),
@@ -214,7 +218,11 @@ pub async fn new_accounts_share_a_limit_in_a_race(bench: &mut Bench) {
         .map(|one| (one.localpart.is_some(), one.strangers));
     assert_eq!(Vec::from_iter(shares), [(true, 1), (true, 1), (false, 1)]);
     assert!(s.account_set_disabled(winners[1], true, &[]).await.unwrap());
-    assert!(s.account_remove(winners[1], &[]).await.unwrap());
+    assert!(
+        s.account_remove(winners[1], &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(
         s.stranger_approach(&newcomer).await.unwrap(),
         StrangerVerdict::First

@@ -1,7 +1,7 @@
 //! Accounts on either engine.
 
 use eider_storage::{
-    ArchivePreferences, Error, LastActivity, PendingRequest, RosterItem, SavedSession, VCard,
+    ArchivePreferences, Cause, Error, LastActivity, PendingRequest, RosterItem, SavedSession, VCard,
 };
 
 use super::*;
@@ -35,8 +35,8 @@ pub async fn account_life(bench: &mut Bench) {
     );
     assert!(s.account_set_disabled(id, true, &[]).await.unwrap());
     assert!(s.account_by_id(id).await.unwrap().unwrap().disabled);
-    assert!(s.account_remove(id, &[]).await.unwrap());
-    assert!(!s.account_remove(id, &[]).await.unwrap());
+    assert!(s.account_remove(id, &[], Cause::Request).await.unwrap());
+    assert!(!s.account_remove(id, &[], Cause::Request).await.unwrap());
     assert!(!s.account_set_keys(id, &keys(5), &[]).await.unwrap());
     assert_eq!(s.account_login("example.org", "alice").await.unwrap(), None);
     let next = account(s, "alice").await;
@@ -213,7 +213,7 @@ pub async fn removal_takes_everything(bench: &mut Bench) {
         expires_at: at_second(100),
     };
     s.sessions_save(&[session]).await.unwrap();
-    assert!(s.account_remove(alice, &[]).await.unwrap());
+    assert!(s.account_remove(alice, &[], Cause::Request).await.unwrap());
     assert_eq!(s.roster_items(alice).await.unwrap().items.len(), 0);
     assert_eq!(s.vcard_get(alice).await.unwrap(), None);
     assert_eq!(
@@ -277,8 +277,8 @@ pub async fn enabled_accounts_that_lack_keys_are_counted(bench: &mut Bench) {
     }
     assert!(counts().await.is_empty());
     s.account_set_disabled(ids[1], false, &[]).await.unwrap();
-    s.account_remove(ids[2], &[]).await.unwrap();
+    s.account_remove(ids[2], &[], Cause::Request).await.unwrap();
     assert_eq!(counts().await, [(lacks_both_sha2, 1)]);
-    s.account_remove(ids[1], &[]).await.unwrap();
+    s.account_remove(ids[1], &[], Cause::Request).await.unwrap();
     assert!(counts().await.is_empty());
 }

@@ -6,8 +6,8 @@
 //! it is repeated until it returns 0. Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ArchiveFilter, ArchivePage, ArchiveRetention, ArchivedRow, Direction, PageRequest, Position,
-    ResendKey, Timestamp,
+    ArchiveFilter, ArchivePage, ArchiveRetention, ArchivedRow, Cause, Direction, PageRequest,
+    Position, ResendKey, Timestamp,
 };
 
 use super::debts::acknowledge;
@@ -117,7 +117,7 @@ pub async fn positions_survive(bench: &mut Bench) {
     assert_eq!(
         bench
             .storage
-            .archive_retain(alice, keep, 100)
+            .archive_retain(alice, keep, 100, Cause::Request)
             .await
             .unwrap()
             .rows_deleted,
@@ -189,7 +189,10 @@ pub async fn a_clock_that_was_ahead(bench: &mut Bench) {
         not_before: Some(at_second(300)),
         rows_max: None,
     };
-    let retained = s.archive_retain(alice, keep, 9).await.unwrap();
+    let retained = s
+        .archive_retain(alice, keep, 9, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!((retained.rows_deleted, retained.more), (3, false));
     assert_eq!(between(None, None, all).await, [3, 4, 6, 7, 8]);
 }
@@ -383,9 +386,15 @@ pub async fn retention(bench: &mut Bench) {
         not_before: Some(at_second(6)),
         rows_max: None,
     };
-    let step = s.archive_retain(alice, old, 3).await.unwrap();
+    let step = s
+        .archive_retain(alice, old, 3, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!((step.rows_deleted, step.more), (3, true));
-    let step = s.archive_retain(alice, old, 3).await.unwrap();
+    let step = s
+        .archive_retain(alice, old, 3, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!((step.rows_deleted, step.more), (1, false));
     let all = ArchiveFilter::default();
     let page = s
@@ -397,7 +406,12 @@ pub async fn retention(bench: &mut Bench) {
         not_before: None,
         rows_max: Some(4),
     };
-    assert!(!s.archive_retain(alice, quota, 100).await.unwrap().more);
+    assert!(
+        !s.archive_retain(alice, quota, 100, Cause::Request)
+            .await
+            .unwrap()
+            .more
+    );
     let page = s
         .archive_query(alice, &all, &forward(None, 30))
         .await
@@ -405,12 +419,16 @@ pub async fn retention(bench: &mut Bench) {
     assert_eq!(positions_in(&page), [3, 15, 17, 18, 19, 20]);
     // Acknowledge the positions up to 2, and those from 9 to 16. That pays the debt of row 15, but not that of row 3.
     acknowledge(s, alice, 2, &[(9, 16)]).await;
-    s.archive_retain(alice, quota, 100).await.unwrap();
+    s.archive_retain(alice, quota, 100, Cause::Request)
+        .await
+        .unwrap();
     let page = s.archive_query(alice, &all, &forward(None, 30)).await;
     let left = positions_in(&page.unwrap());
     assert_eq!(left, [3, 17, 18, 19, 20], "acknowledged out of order");
     acknowledge(s, alice, 20, &[]).await;
-    s.archive_retain(alice, quota, 100).await.unwrap();
+    s.archive_retain(alice, quota, 100, Cause::Request)
+        .await
+        .unwrap();
     let page = s
         .archive_query(alice, &all, &forward(None, 30))
         .await

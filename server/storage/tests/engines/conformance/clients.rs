@@ -3,7 +3,7 @@
 //! `account_upgrade_keys` and the `_swap` methods take the expected old value and then the new one. They change nothing and
 //! return false if the stored value is not the expected one.
 
-use eider_storage::ClientRecord;
+use eider_storage::{Cause, ClientRecord};
 
 use super::*;
 
@@ -52,15 +52,26 @@ pub async fn clients_are_kept_updated_and_forgotten(bench: &mut Bench) {
     assert_eq!(s.client_get(alice, "a").await.unwrap(), Some(rotated));
 
     // This forgets up to 9 clients that were last seen before second 5. That is only "c", because "a" was seen at second 5.
-    assert_eq!(s.clients_forget(at_second(5), 9).await.unwrap(), 1);
     assert_eq!(
-        s.client_remove(alice, "a").await.unwrap().as_deref(),
+        s.clients_forget(at_second(5), 9, Cause::Request)
+            .await
+            .unwrap(),
+        1
+    );
+    assert_eq!(
+        s.client_remove(alice, "a", Cause::Request)
+            .await
+            .unwrap()
+            .as_deref(),
         Some("new")
     );
-    assert_eq!(s.client_remove(alice, "a").await.unwrap(), None);
+    assert_eq!(
+        s.client_remove(alice, "a", Cause::Request).await.unwrap(),
+        None
+    );
 
     s.client_add(alice, &client("d", 7), 2).await.unwrap();
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     assert_eq!(s.client_list(alice).await.unwrap(), []);
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ArchiveFilter, ArchiveRetention, Direction, PageRequest};
+use eider_storage::{ArchiveFilter, ArchiveRetention, Cause, Direction, PageRequest};
 
 use super::archive::{BOB, forward};
 use super::*;
@@ -101,7 +101,12 @@ pub async fn delete_up_to(s: &Arc<dyn Storage>, owner: AccountId, pos: i64) {
         not_before: Some(at_second(pos + 1)),
         rows_max: None,
     };
-    assert!(!s.archive_retain(owner, keep, 5000).await.unwrap().more);
+    assert!(
+        !s.archive_retain(owner, keep, 5000, Cause::Request)
+            .await
+            .unwrap()
+            .more
+    );
 }
 
 pub async fn searches_find_compact_rows(bench: &mut Bench) {

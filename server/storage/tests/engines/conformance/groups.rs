@@ -7,8 +7,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ContactPolicy, Error, InvitationTerms, RosterChange, RosterItem, SearchEntry, SharedContact,
-    SharedGroup, StatusUpdate,
+    Cause, ContactPolicy, Error, InvitationTerms, RosterChange, RosterItem, SearchEntry,
+    SharedContact, SharedGroup, StatusUpdate,
 };
 
 use super::*;
@@ -69,7 +69,7 @@ pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench
     assert_eq!(s.group_due(AccountId(0), 1).await.unwrap()[0].0, bob);
     // A group is reported when a member's account is removed. A new account with the same name is not a member.
     assert!(s.groups_with_removed(9).await.unwrap().is_empty());
-    s.account_remove(bob, &[]).await.unwrap();
+    s.account_remove(bob, &[], Cause::Request).await.unwrap();
     let removed = s.groups_with_removed(9).await.unwrap();
     assert_eq!(removed, [(HOST.to_owned(), "A".to_owned())]);
     account(s, "bob").await;

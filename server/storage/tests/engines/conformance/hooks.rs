@@ -3,7 +3,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{HookBacklog, HookCursor, HookEvent};
+use eider_storage::{Cause, HookBacklog, HookCursor, HookEvent};
 
 use super::*;
 
@@ -84,7 +84,8 @@ pub async fn events_are_written_only_with_their_change(bench: &mut Bench) {
                 .await,
             s.account_set_keys(alice, &keys, &with("keys")).await,
             s.account_set_disabled(alice, true, &with("disabled")).await,
-            s.account_remove(alice, &with("removed")).await,
+            s.account_remove(alice, &with("removed"), Cause::Request)
+                .await,
         ];
         assert_eq!(done.map(Result::unwrap), [is_there; 4]);
     }

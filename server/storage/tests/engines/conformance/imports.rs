@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use eider_storage::{
-    AccountId, ArchiveFilter, Commit, Direction, Error, ImportMark, NO_OWNER, PageRequest,
+    AccountId, ArchiveFilter, Cause, Commit, Direction, Error, ImportMark, NO_OWNER, PageRequest,
     Position, RowFlags, Storage, Timestamp,
 };
 
@@ -223,7 +223,7 @@ pub async fn import_marks_are_removed_with_their_owner(bench: &mut Bench) {
     assert_eq!(s.import_positions(alice, &old).await.unwrap(), []);
     import_sample(s, alice).await;
 
-    assert!(s.account_remove(alice, &[]).await.unwrap());
+    assert!(s.account_remove(alice, &[], Cause::Request).await.unwrap());
     // A removed account gets no new marks. Any mark that it still had would be stale for a pass that has written nothing.
     let (third_pass, unused_pass) = (3, 9);
     s.import_mark(alice, third_pass, &[mark("d", b"3")])

@@ -3,8 +3,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ApiToken, ContactPolicy, Creator, Error, InvitationKind, InvitationRecord, PendingContact,
-    StatusUpdate,
+    ApiToken, Cause, ContactPolicy, Creator, Error, InvitationKind, InvitationRecord,
+    PendingContact, StatusUpdate,
 };
 
 use super::*;
@@ -159,7 +159,7 @@ pub async fn invitations_depend_on_their_account(bench: &mut Bench) {
     assert!(!s.invitation_reset("r", alice, &keys(7), &[]).await.unwrap());
     s.account_set_disabled(alice, false, &[]).await.unwrap();
     assert!(s.invitation_get("i").await.unwrap().is_some());
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     assert_eq!(s.invitation_list(None, None, NOW, 9).await.unwrap(), []);
 }
 
@@ -248,7 +248,7 @@ pub async fn a_link_is_deleted_with_its_creator(bench: &mut Bench) {
         add(s, &link).await;
         assert_eq!(s.invitation_get(id).await.unwrap(), Some(link));
     }
-    assert!(s.account_remove(root, &[]).await.unwrap());
+    assert!(s.account_remove(root, &[], Cause::Request).await.unwrap());
     assert!(s.token_remove(None, "app").await.unwrap());
     let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
     assert!(left.len() == 1 && left[0].id == "operator", "{left:?}");

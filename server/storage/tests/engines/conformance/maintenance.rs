@@ -99,6 +99,7 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
         bytes_max: 7,
         lasting_bytes_max: 0,
         host_bytes_max: None,
+        evicts: true,
     };
     s.upload_reserve(&upload, limits).await.unwrap();
     rooms::create_room(s, "coven", "alice@example.org").await;

@@ -5,7 +5,9 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ArchiveRetention, CommitError, OutboxCleared, OutboxMessage, OutboxRow};
+use eider_storage::{
+    ArchiveRetention, Cause, CommitError, OutboxCleared, OutboxMessage, OutboxRow,
+};
 
 use super::*;
 
@@ -172,7 +174,7 @@ pub async fn outbox_outlives_the_archive(bench: &mut Bench) {
         commit.rows.push(row(owner, 0, "x@near.example", SENT, NOW));
         s.archive_commit(commit).await.unwrap();
     }
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     let commit = Commit {
         tombstones: vec![tombstone(bob, 2)],
         ..Commit::default()
@@ -183,7 +185,10 @@ pub async fn outbox_outlives_the_archive(bench: &mut Bench) {
         ..ArchiveRetention::default()
     };
     assert_eq!(
-        s.archive_retain(bob, keep, 9).await.unwrap().rows_deleted,
+        s.archive_retain(bob, keep, 9, Cause::Request)
+            .await
+            .unwrap()
+            .rows_deleted,
         2
     );
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}

@@ -3,7 +3,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubRelation, PubsubRetention,
+    Cause, Error, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubRelation,
+    PubsubRetention,
 };
 
 use super::*;
@@ -100,8 +101,16 @@ pub async fn node_life(bench: &mut Bench) {
         s.pubsub_node(PEP, "urn:b").await.unwrap().unwrap().version,
         2
     );
-    assert!(s.pubsub_delete(PEP, node.id, None).await.unwrap());
-    assert!(!s.pubsub_delete(PEP, node.id, None).await.unwrap());
+    assert!(
+        s.pubsub_delete(PEP, node.id, None, Cause::Request)
+            .await
+            .unwrap()
+    );
+    assert!(
+        !s.pubsub_delete(PEP, node.id, None, Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(s.pubsub_items(PEP, "urn:b", 9).await.unwrap(), []);
     // A new node with the same name has another id, so calls with the old id do not reach it.
     s.pubsub_create(PEP, "urn:b", b"{}", 2, NOW).await.unwrap();
@@ -168,7 +177,12 @@ pub async fn items_are_trimmed(bench: &mut Bench) {
         s.pubsub_retract(PEP, node, &asked, None).await.unwrap(),
         ["d", "c"]
     );
-    assert_eq!(s.pubsub_purge(PEP, node, None).await.unwrap(), 1);
+    assert_eq!(
+        s.pubsub_purge(PEP, node, None, Cause::Request)
+            .await
+            .unwrap(),
+        1
+    );
     let outcome = s
         .pubsub_publish(PEP, node, &item("gone", 9), max_items(0), None)
         .await
@@ -199,7 +213,7 @@ pub async fn items_of_a_service_are_bounded_in_bytes(bench: &mut Bench) {
     assert!(publish(m, "b", 2 * size).await.unwrap().is_some());
     // A replacement that is no larger is accepted even above the limit.
     assert!(publish(m, "b", 1).await.unwrap().is_some());
-    assert!(s.pubsub_delete(PEP, m, None).await.unwrap());
+    assert!(s.pubsub_delete(PEP, m, None, Cause::Request).await.unwrap());
     assert!(publish(n, "c", 2 * size).await.unwrap().is_some());
     s.pubsub_retract(PEP, n, &["a".into()], None).await.unwrap();
     assert!(publish(n, "d", 2 * size).await.unwrap().is_some());
@@ -417,7 +431,9 @@ pub async fn nodes_per_creator_are_limited(bench: &mut Bench) {
         Err(Error::Full(_))
     ));
     create(SERVICE, "d", "bob@x").await.unwrap();
-    s.pubsub_delete(SERVICE, a, None).await.unwrap();
+    s.pubsub_delete(SERVICE, a, None, Cause::Request)
+        .await
+        .unwrap();
     create(SERVICE, "e", "alice@x").await.unwrap();
 }
 
@@ -441,8 +457,11 @@ pub async fn items_go_when_their_time_is_over(bench: &mut Bench) {
     assert_eq!(s.pubsub_expiring(0, 9).await.unwrap(), [a, c]);
     assert_eq!(s.pubsub_expiring(0, 1).await.unwrap(), [a]);
     assert_eq!(s.pubsub_expiring(a, 9).await.unwrap(), [c]);
-    let expire =
-        async |node, limit, now| s.pubsub_expire(node, limit, at_second(now)).await.unwrap();
+    let expire = async |node, limit, now| {
+        s.pubsub_expire(node, limit, at_second(now), Cause::Request)
+            .await
+            .unwrap()
+    };
     assert_eq!((expire(a, 9, 12).await, expire(c, 9, 12).await), (0, 1));
     let left = async |node| s.pubsub_items(PEP, node, 9).await.unwrap().len();
     assert_eq!(
@@ -474,7 +493,11 @@ pub async fn items_stay_for_as_long_as_was_configured_last(bench: &mut Bench) {
             .unwrap()
             .unwrap();
     };
-    let expire = async |now| s.pubsub_expire(node, 9, at_second(now)).await.unwrap();
+    let expire = async |now| {
+        s.pubsub_expire(node, 9, at_second(now), Cause::Request)
+            .await
+            .unwrap()
+    };
     let configure = async |version, seconds| {
         s.pubsub_configure(
             PEP,
@@ -516,7 +539,7 @@ pub async fn relations_go_with_their_account(bench: &mut Bench) {
     ] {
         subscribe(jid).await;
     }
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     // `pubsub_forget` also removes subscriptions that the account's last sessions added after its removal.
     subscribe("alice@example.org/r").await;
     s.pubsub_forget("alice@example.org").await.unwrap();
@@ -524,7 +547,9 @@ pub async fn relations_go_with_their_account(bench: &mut Bench) {
         .await
         .expect("the removed account's node no longer counts");
     let m = node_id(s, SERVICE, "m").await;
-    s.pubsub_delete(SERVICE, m, None).await.unwrap();
+    s.pubsub_delete(SERVICE, m, None, Cause::Request)
+        .await
+        .unwrap();
     let left = s.pubsub_subscriptions(SERVICE, None, None).await.unwrap();
     assert_eq!(
         left,
@@ -556,7 +581,9 @@ pub async fn services_are_isolated(bench: &mut Bench) {
             .unwrap();
     }
     let node = node_id(s, PEP, "n").await;
-    s.pubsub_purge(PEP, node, None).await.unwrap();
+    s.pubsub_purge(PEP, node, None, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!(
         ids(&s.pubsub_items("bob@example.org", "n", 9).await.unwrap()),
         ["bob@example.org"]
@@ -568,7 +595,9 @@ pub async fn services_are_isolated(bench: &mut Bench) {
             .unwrap(),
         []
     );
-    s.pubsub_delete(PEP, node, None).await.unwrap();
+    s.pubsub_delete(PEP, node, None, Cause::Request)
+        .await
+        .unwrap();
     assert!(
         s.pubsub_node("bob@example.org", "n")
             .await

@@ -1,7 +1,7 @@
 //! Collections of pubsub nodes on either engine.
 
 use eider_storage::{
-    COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, Error, PubsubExtraChanges, PubsubMove,
+    COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, Cause, Error, PubsubExtraChanges, PubsubMove,
 };
 
 use super::pubsub::{KEEP, SERVICE, node_id, relation};
@@ -85,7 +85,11 @@ pub async fn nodes_move_between_collections(bench: &mut Bench) {
             .unwrap();
     }
     // Deleting a collection keeps its nodes.
-    assert!(s.pubsub_delete(SERVICE, blogs, None).await.unwrap());
+    assert!(
+        s.pubsub_delete(SERVICE, blogs, None, Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(s.pubsub_above(b).await.unwrap(), []);
     assert_eq!(
         s.pubsub_node(SERVICE, "b")

@@ -5,7 +5,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{Error, PubsubEvent, PubsubExtraChanges, PubsubNotifications};
+use eider_storage::{Cause, Error, PubsubEvent, PubsubExtraChanges, PubsubNotifications};
 use futures_util::future::join_all;
 
 use super::pubsub::{KEEP, SERVICE, item, max_items, node_id, relation};
@@ -88,7 +88,7 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     s.pubsub_retract(SERVICE, node, &["b".into()], Some(b"retracted"))
         .await
         .unwrap();
-    s.pubsub_purge(SERVICE, node, Some(b"purged"))
+    s.pubsub_purge(SERVICE, node, Some(b"purged"), Cause::Request)
         .await
         .unwrap();
     s.pubsub_configure(
@@ -103,11 +103,15 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     .unwrap();
     // A deleted node is kept until its pending events have been sent.
     assert!(
-        s.pubsub_delete(SERVICE, node, Some(b"deleted"))
+        s.pubsub_delete(SERVICE, node, Some(b"deleted"), Cause::Request)
             .await
             .unwrap()
     );
-    assert!(!s.pubsub_delete(SERVICE, node, None).await.unwrap());
+    assert!(
+        !s.pubsub_delete(SERVICE, node, None, Cause::Request)
+            .await
+            .unwrap()
+    );
     for wanted in ["news", "without a", "notice", "retracted", "purged"] {
         assert_eq!(complete_event(bench).await, wanted);
     }
@@ -137,9 +141,14 @@ pub async fn events_of_a_reused_name_stay_in_order(bench: &mut Bench) {
         s.pubsub_notify(SERVICE, node, notice.as_bytes())
             .await
             .unwrap();
-        s.pubsub_delete(SERVICE, node, Some(deletion_notice.as_bytes()))
-            .await
-            .unwrap();
+        s.pubsub_delete(
+            SERVICE,
+            node,
+            Some(deletion_notice.as_bytes()),
+            Cause::Request,
+        )
+        .await
+        .unwrap();
         // The deleted node counts against its creator's limit until its events have been sent.
         let over_limit = create(1).await;
         assert!(matches!(over_limit, Err(Error::Full(_))), "{over_limit:?}");
@@ -175,7 +184,7 @@ pub async fn a_large_node_is_deleted_in_steps(bench: &mut Bench) {
     for subscribers in (0..SUBSCRIBERS).collect::<Vec<_>>().chunks(50) {
         join_all(subscribers.iter().map(|one| subscribe(first, *one))).await;
     }
-    s.pubsub_delete(SERVICE, first, Some(b"deleted"))
+    s.pubsub_delete(SERVICE, first, Some(b"deleted"), Cause::Request)
         .await
         .unwrap();
     assert_eq!(left(first).await, SUBSCRIBERS, "kept until notified");
@@ -220,7 +229,9 @@ pub async fn event_queues_are_listed_and_limited(bench: &mut Bench) {
     s.pubsub_notify(SERVICE, nodes[0], &huge).await.unwrap();
     let over_limit = s.pubsub_notify(SERVICE, nodes[0], b"more").await;
     assert!(matches!(over_limit, Err(Error::Full(_))), "{over_limit:?}");
-    let over_limit = s.pubsub_purge(SERVICE, nodes[0], Some(b"purged")).await;
+    let over_limit = s
+        .pubsub_purge(SERVICE, nodes[0], Some(b"purged"), Cause::Request)
+        .await;
     assert!(matches!(over_limit, Err(Error::Full(_))), "{over_limit:?}");
     s.pubsub_notify(SERVICE, nodes[1], b"more").await.unwrap();
     // A node with a full queue can still be configured and deleted.
@@ -235,7 +246,7 @@ pub async fn event_queues_are_listed_and_limited(bench: &mut Bench) {
     .await
     .unwrap();
     assert!(
-        s.pubsub_delete(SERVICE, nodes[0], Some(b"deleted"))
+        s.pubsub_delete(SERVICE, nodes[0], Some(b"deleted"), Cause::Request)
             .await
             .unwrap()
     );

@@ -9,7 +9,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{MarkerKey, PushDue, PushRegistration};
+use eider_storage::{Cause, MarkerKey, PushDue, PushRegistration};
 
 use super::*;
 
@@ -67,7 +67,7 @@ pub async fn push_registrations_are_replaced_and_limited(bench: &mut Bench) {
     assert_eq!(devices().await, [-5, 2, 3]);
     s.push_unregister(alice, &[-5, 3, 9]).await.unwrap();
     assert_eq!(devices().await, [2]);
-    s.account_remove(alice, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
     s.push_register(alice, &registration(1), 3).await.unwrap();
     assert!(devices().await.is_empty());
 }
@@ -104,7 +104,7 @@ pub async fn the_newest_push_marker_stays(bench: &mut Bench) {
     // The first of these is older than the stored marker of its device, so it is ignored.
     let late = [due(alice, -1, 1), due(alice, 2, 4)];
     s.push_due_set(&late).await.unwrap();
-    s.account_remove(bob, &[]).await.unwrap();
+    s.account_remove(bob, &[], Cause::Request).await.unwrap();
     let of_alice = |due| (due, Some("alice@example.org".to_owned()));
     let first = [due(alice, -1, 3), due(alice, 2, 4)].map(of_alice);
     assert_eq!(s.push_due_list(None, 2).await.unwrap(), first);

@@ -4,7 +4,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{Report, ReportMark, ReportedVersion};
+use eider_storage::{Cause, Report, ReportMark, ReportedVersion};
 
 use super::*;
 
@@ -106,7 +106,9 @@ pub async fn copies_last_until_expiry_erasure_or_the_end_of_their_report(bench: 
     }
 
     for (host, deleted) in [("example.net", 0), ("example.org", 2)] {
-        let expired = s.report_copies_expire(host, at_second(2), 9).await;
+        let expired = s
+            .report_copies_expire(host, at_second(2), 9, Cause::Request)
+            .await;
         assert_eq!(expired.unwrap(), deleted);
     }
     s.erasure_forget("writer2@example.org").await.unwrap();

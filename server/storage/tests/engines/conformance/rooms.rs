@@ -8,8 +8,8 @@
 //! to store with the change.
 
 use eider_storage::{
-    ArchiveFilter, Direction, Error, MembershipFilter, PageRequest, RoomAffiliation, RoomFound,
-    RoomGone, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, RoomsListed,
+    ArchiveFilter, Cause, Direction, Error, MembershipFilter, PageRequest, RoomAffiliation,
+    RoomFound, RoomGone, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, RoomsListed,
 };
 
 use super::*;
@@ -87,9 +87,17 @@ pub async fn room_life(bench: &mut Bench) {
         owner: Some("alice@example.org".into()),
     };
     assert_eq!(s.room_get(coven).await.unwrap().unwrap().name, "coven");
-    assert!(s.room_destroy(coven, Some(&gone), &[]).await.unwrap());
+    assert!(
+        s.room_destroy(coven, Some(&gone), &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(s.room_get(coven).await.unwrap(), None);
-    assert!(!s.room_destroy(coven, None, &[]).await.unwrap());
+    assert!(
+        !s.room_destroy(coven, None, &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     let held = find(s, "coven", at_second(59)).await;
     assert_eq!(held, Some(RoomFound::Gone(gone)));
     assert_eq!(find(s, "coven", at_second(60)).await, None);
@@ -128,7 +136,9 @@ pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
             reason: None,
             owner: Some("alice@example.org".into()),
         };
-        s.room_destroy(room, Some(&gone), &[]).await.unwrap();
+        s.room_destroy(room, Some(&gone), &[], Cause::Request)
+            .await
+            .unwrap();
     }
     while s.sweep(at_second(39)).await.unwrap() > 0 {}
     let counts = s.counts(&|_, _| {}).await.unwrap();
@@ -223,7 +233,11 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
     s.room_occupants_set(coven, &[]).await.unwrap();
     assert!(load_room(s, "coven").await.2.is_empty());
     s.room_occupants_set(coven, &inside).await.unwrap();
-    assert!(s.room_destroy(coven, None, &[]).await.unwrap());
+    assert!(
+        s.room_destroy(coven, None, &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     let after_destroy = s.room_change(coven, Some(&new), &changes, &[]).await;
     assert!(matches!(after_destroy, Err(Error::Conflict(_))));
     let after_destroy = s.room_vcard_set(coven, None, &new).await;
@@ -269,7 +283,9 @@ pub async fn concurrent_changes_of_occupants_stay_in_their_rooms(bench: &mut Ben
     }
     // A room that is gone is skipped. PostgreSQL refuses a NUL, which must fail only that room's change.
     let (_, destroyed) = rooms.remove(0);
-    s.room_destroy(destroyed, None, &[]).await.unwrap();
+    s.room_destroy(destroyed, None, &[], Cause::Request)
+        .await
+        .unwrap();
     let (_, refused) = rooms.remove(0);
 
     let joiner = [occupant("carol@x/c")];
@@ -408,7 +424,7 @@ pub async fn accounts_and_rooms(bench: &mut Bench) {
     let refused = create_second("alice@example.org", 1).await;
     assert!(matches!(refused, Err(Error::Full(_))), "{refused:?}");
     create_second("bob@example.org", 1).await.unwrap();
-    assert!(s.account_remove(alice, &[]).await.unwrap());
+    assert!(s.account_remove(alice, &[], Cause::Request).await.unwrap());
     assert_eq!(load_room(s, "a").await.1, []);
     assert_eq!(load_room(s, "b").await.1.len(), 1);
 }

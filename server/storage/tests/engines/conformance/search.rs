@@ -2,7 +2,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ArchiveFilter, ArchiveRetention, Error, Position, Timestamp};
+use eider_storage::{ArchiveFilter, ArchiveRetention, Cause, Error, Position, Timestamp};
 
 use super::archive::{BOB, archive_text, backward, forward, positions_in};
 use super::*;
@@ -186,7 +186,9 @@ pub async fn full_text_follows_deletions(bench: &mut Bench) {
         rows_max: Some(0),
         ..Default::default()
     };
-    s.archive_retain(alice, keep, 100).await.unwrap();
+    s.archive_retain(alice, keep, 100, Cause::Request)
+        .await
+        .unwrap();
     assert_eq!(
         positions_in(
             &s.archive_query(alice, &word, &forward(None, 9))

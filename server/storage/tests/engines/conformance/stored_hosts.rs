@@ -7,7 +7,7 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    Error, HOST_ACCOUNTS, HOST_UPLOADS, InvitationRecord, Report, RoomGone, StoredHostState,
+    Cause, Error, HOST_ACCOUNTS, HOST_UPLOADS, InvitationRecord, Report, RoomGone, StoredHostState,
     UploadLimits,
 };
 
@@ -80,6 +80,7 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
         bytes_max: 99,
         lasting_bytes_max: 99,
         host_bytes_max: Some(20),
+        evicts: true,
     };
     let reserve = |account: &AccountId| {
         let (s, file) = (
@@ -105,7 +106,11 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
             .await
     };
     assert_eq!(register().await, Err(Error::Full(HOST_ACCOUNTS)));
-    assert!(s.account_remove(accounts[1], &[]).await.unwrap());
+    assert!(
+        s.account_remove(accounts[1], &[], Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(register().await, Ok(true));
 }
 
@@ -141,7 +146,7 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
             s.pubsub_subscribe(&service, node.id, &bob, 9)
                 .await
                 .unwrap();
-            s.pubsub_delete(&service, node.id, Some(b"farewell"))
+            s.pubsub_delete(&service, node.id, Some(b"farewell"), Cause::Request)
                 .await
                 .unwrap();
         }
@@ -154,7 +159,9 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
         owner: Some("alice@example.org".into()),
     };
     let room = rooms::create_room(s, "gone", "alice@example.org").await;
-    s.room_destroy(room, Some(&gone), &[]).await.unwrap();
+    s.room_destroy(room, Some(&gone), &[], Cause::Request)
+        .await
+        .unwrap();
     rooms::create_room(s, "kept", "alice@example.org").await;
 
     // PEP services and the services of the subdomain are not listed.
@@ -163,9 +170,14 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
     assert_eq!(services, ["conference.example.org", "pubsub.example.org"]);
     // The five rows are the invitation, the report, the reserved room name, the record of its owner, and the notification of the
     // pubsub service. The subdomain has no rooms, so its three other rows must still be there afterwards.
-    assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 5);
-    assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 0);
-    assert_eq!(s.host_erase_step("sub.example.org", 9).await.unwrap(), 3);
+    assert_eq!(s.host_erase_step(HOST, 9, Cause::Request).await.unwrap(), 5);
+    assert_eq!(s.host_erase_step(HOST, 9, Cause::Request).await.unwrap(), 0);
+    assert_eq!(
+        s.host_erase_step("sub.example.org", 9, Cause::Request)
+            .await
+            .unwrap(),
+        3
+    );
 
     // `host_revoke` deletes the subscriptions that the host and its users have elsewhere: here, the first two. The third belongs
     // to the subdomain, and the fourth to the domain `x`, because everything after the slash is its resource.

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use eider_storage::{
     ArchiveDefault, ArchiveFilter, ArchivePage, ArchivePreferences, ArchiveRetention, ArchivedRow,
-    BlockList, DebtTotals, Direction, Expect, LastActivity, LoginRecord, PageRequest,
+    BlockList, Cause, DebtTotals, Direction, Expect, LastActivity, LoginRecord, PageRequest,
     PendingRequest, PosRange, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode,
     PubsubRelation, PubsubRetention, ResendKey, Reserved, RosterItem, RosterSnapshot, SavedSession,
     SentRow, Upload, UploadLimits, VCard, Watermark,
@@ -33,6 +33,7 @@ const UPLOADS: UploadLimits = UploadLimits {
     bytes_max: 1,
     lasting_bytes_max: 1,
     host_bytes_max: None,
+    evicts: true,
 };
 const ALICE: &str = "alice@example.org";
 const EVE: &str = "eve@example.org";
@@ -279,7 +280,10 @@ async fn client_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
     coverage.check("client_set_resource", replaced.unwrap().is_none());
     coverage.check(
         "client_remove",
-        s.client_remove(eve, "a").await.unwrap().is_none(),
+        s.client_remove(eve, "a", Cause::Request)
+            .await
+            .unwrap()
+            .is_none(),
     );
     coverage.check("client_add", s.client_add(eve, &client, 1).await.is_ok());
     let keys = s.account_by_id(eve).await.unwrap().unwrap().credentials;
@@ -490,7 +494,10 @@ async fn archive_writes(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cov
         not_before: Some(at_second(9_999)),
         rows_max: Some(0),
     };
-    let retained = s.archive_retain(eve, keep, 99).await.unwrap();
+    let retained = s
+        .archive_retain(eve, keep, 99, Cause::Request)
+        .await
+        .unwrap();
     coverage.check("archive_retain", retained.rows_deleted == 0);
     // This commit names the positions and a resend key of alice's rows, but for eve's account. Eve's own row must get position 1.
     let mut commit = Commit::default();
@@ -564,7 +571,10 @@ pub async fn every_call(bench: &mut Bench) {
     };
     s.sessions_save(&[session]).await.unwrap();
     coverage.check("sessions_save", true);
-    coverage.check("account_remove", s.account_remove(eve, &[]).await.unwrap());
+    coverage.check(
+        "account_remove",
+        s.account_remove(eve, &[], Cause::Request).await.unwrap(),
+    );
     // The sweep deletes the data of removed accounts. It must leave alice's, including her saved session.
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
     assert_eq!(snapshot(s, alice).await, before);

@@ -8,7 +8,7 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    Allowance, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas,
+    Allowance, Cause, Reservation, Transfer, TransferFilter, TransferQuota, TransferQuotas,
 };
 
 use super::*;
@@ -118,10 +118,20 @@ pub async fn records_are_listed_and_swept(bench: &mut Bench) {
     // Only Bert's transfer is still running and was last updated before second 3.
     assert_eq!(s.transfer_stale(at_second(3), 9).await.unwrap(), all[1..2]);
     // The sweep returns the number of deleted rows. It deletes only Anna's record, because the other transfers are running.
-    assert_eq!(s.transfer_sweep(at_second(9), 202603, 9).await.unwrap(), 1);
+    assert_eq!(
+        s.transfer_sweep(at_second(9), 202603, 9, Cause::Request)
+            .await
+            .unwrap(),
+        1
+    );
     // Erasing host `b` deletes Dora's record, and the quota counters of her account and of the host.
-    assert_eq!(s.host_erase_step("b", 9).await.unwrap(), 3);
+    assert_eq!(s.host_erase_step("b", 9, Cause::Request).await.unwrap(), 3);
     // A sweep in April deletes the quota counters of March: those of Anna, Bert, their host and the server.
-    assert_eq!(s.transfer_sweep(at_second(9), 202604, 9).await.unwrap(), 4);
+    assert_eq!(
+        s.transfer_sweep(at_second(9), 202604, 9, Cause::Request)
+            .await
+            .unwrap(),
+        4
+    );
     assert_eq!(list(None, None, None).await, all[1..2]);
 }

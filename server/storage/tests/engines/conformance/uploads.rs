@@ -5,7 +5,10 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{Error, Reserved, UPLOAD_SLOT_SECONDS, Upload, UploadLimits, UploadPurpose};
+use eider_storage::{
+    Aged, Cause, Error, Report, ReportMark, ReportedVersion, Reserved, UPLOAD_SLOT_SECONDS, Upload,
+    UploadLimits, UploadPurpose,
+};
 
 use super::*;
 
@@ -15,6 +18,7 @@ const LIMITS: UploadLimits = UploadLimits {
     bytes_max: 100,
     lasting_bytes_max: 40,
     host_bytes_max: None,
+    evicts: true,
 };
 
 /// An upload of `size` bytes that is not stored yet, requested `seconds` after [`NOW`].
@@ -174,7 +178,7 @@ pub async fn files_go_with_their_account(bench: &mut Bench) {
         .await
         .unwrap();
     reserve_and_store(s, &file(bob, "c", 1, 0)).await;
-    assert!(s.account_remove(alice, &[]).await.unwrap());
+    assert!(s.account_remove(alice, &[], Cause::Request).await.unwrap());
     assert_eq!(s.upload_get("b").await.unwrap(), None);
     // The stored file of a removed account counts as ended at any time.
     let ended = s.upload_ended(Timestamp(0), 9).await.unwrap();
@@ -197,10 +201,91 @@ pub async fn files_are_listed_and_expired(bench: &mut Bench) {
     assert_eq!(ids(list(None, 9).await.unwrap()), ["a1", "a2"]);
     assert_eq!(ids(list(None, 1).await.unwrap()), ["a1"]);
     assert_eq!(ids(list(Some("a1"), 9).await.unwrap()), ["a2"]);
-    assert!(s.upload_expire(alice, "a1", at_second(1)).await.unwrap());
-    assert!(!s.upload_expire(alice, "a1", at_second(1)).await.unwrap());
+    assert!(
+        s.upload_expire(alice, "a1", at_second(1), Cause::Request)
+            .await
+            .unwrap()
+    );
+    assert!(
+        !s.upload_expire(alice, "a1", at_second(1), Cause::Request)
+            .await
+            .unwrap()
+    );
     assert_eq!(ids(list(None, 9).await.unwrap()), ["a2"]);
     assert_eq!(s.upload_ended(at_second(1), 9).await.unwrap(), ["a1"]);
+}
+
+pub async fn without_eviction_a_full_quota_refuses(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    reserve_and_store(s, &file(alice, "small", 30, 0)).await;
+    reserve_and_store(s, &file(alice, "large", 60, 0)).await;
+    let limits = UploadLimits {
+        evicts: false,
+        ..LIMITS
+    };
+    for (size, expected) in [(11, Reserved::OverQuota(90)), (10, Reserved::Yes)] {
+        let reserved = s.upload_reserve(&file(alice, "new", size, 1), limits).await;
+        assert_eq!(reserved.unwrap(), expected);
+    }
+
+    let largest = s.upload_largest(alice, at_second(1), 1).await.unwrap();
+    assert_eq!(largest, (vec!["large".to_owned()], 90));
+}
+
+pub async fn an_open_report_keeps_a_deleted_file(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (alice, now) = (account(s, "alice").await, at_second(1));
+    for id in ["photo", "video", "other"] {
+        reserve_and_store(s, &file(alice, id, 1, 0)).await;
+    }
+    let report = Report {
+        id: "report".to_owned(),
+        host: "example.org".to_owned(),
+        ..Report::default()
+    };
+    let copy = ReportedVersion {
+        stanza_id: "1".to_owned(),
+        host: "example.org".to_owned(),
+        writer: "alice@example.org".to_owned(),
+        at: now,
+        is_in_room: false,
+        xml: "<body>/files/photo/a /files/video/b</body>".to_owned(),
+    };
+    s.report_add(&report, &[copy], 9, &[]).await.unwrap();
+    s.account_remove(alice, &[], Cause::Request).await.unwrap();
+    for (id, is_kept) in [("photo", true), ("video", true), ("other", false)] {
+        assert_eq!(s.upload_is_reported(id).await.unwrap(), is_kept, "{id}");
+    }
+
+    assert!(s.upload_purge("video", now, Cause::Request).await.unwrap());
+    assert!(!s.upload_is_reported("video").await.unwrap());
+    s.report_mark("report", ReportMark::Closed, now)
+        .await
+        .unwrap();
+    assert!(!s.upload_is_reported("photo").await.unwrap());
+}
+
+pub async fn aged_rows_are_counted(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for (id, second) in [("a", 4), ("b", 5), ("c", 6)] {
+        let upload = Upload {
+            expires_at: at_second(second),
+            ..file(alice, id, 1, 0)
+        };
+        reserve_and_store(s, &upload).await;
+    }
+    for (kind, count) in [
+        (Aged::Files, 1),
+        (Aged::AuditEntries, 0),
+        (Aged::Clients, 0),
+        (Aged::UnapprovedAccounts, 0),
+        (Aged::Transfers, 0),
+    ] {
+        let counted = s.aged_count(kind, at_second(5), at_second(6), 9).await;
+        assert_eq!(counted.unwrap(), count, "{kind:?}");
+    }
 }
 
 pub async fn the_oldest_files_are_evicted(bench: &mut Bench) {
@@ -231,18 +316,33 @@ pub async fn the_oldest_files_are_evicted(bench: &mut Bench) {
         assert_eq!((oldest.files, oldest.bytes), (files, 10 * files));
         assert_eq!(oldest.until, until.map(at_second));
     }
-    assert_eq!(s.upload_evict(at_second(2), now).await.unwrap(), 3);
-    assert_eq!(s.upload_evict(at_second(2), now).await.unwrap(), 0);
+    assert_eq!(
+        s.upload_evict(at_second(2), now, Cause::Request)
+            .await
+            .unwrap(),
+        3
+    );
+    assert_eq!(
+        s.upload_evict(at_second(2), now, Cause::Request)
+            .await
+            .unwrap(),
+        0
+    );
     let mut ended = s.upload_ended(now, 9).await.unwrap();
     ended.sort();
     assert_eq!(ended, ["a", "b", "c"]);
 }
 
 /// Whether each call leaves the file `alices` alone when `eve` makes it.
-pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 2] {
+pub async fn as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> [(&'static str, bool); 3] {
     let listed = s.upload_list(eve, None, at_second(0), 9).await.unwrap();
-    let expired = s.upload_expire(eve, "alices", at_second(0)).await.unwrap();
+    let expired = s
+        .upload_expire(eve, "alices", at_second(0), Cause::Request)
+        .await
+        .unwrap();
+    let largest = s.upload_largest(eve, at_second(0), 9).await.unwrap();
     [
+        ("upload_largest", largest.0.is_empty()),
         ("upload_list", listed.is_empty()),
         ("upload_expire", !expired),
     ]

@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_storage::{
-    AccountId, ArchiveDatabases, ArchiveFilter, ArchiveMover, ArchiveRetention, Commit, Config,
-    Direction, ErasedRooms, Error, Position, PostgresConfig, Storage, Timestamp,
+    AccountId, ArchiveDatabases, ArchiveFilter, ArchiveMover, ArchiveRetention, Cause, Commit,
+    Config, Direction, ErasedRooms, Error, Position, PostgresConfig, Storage, Timestamp,
 };
 
 use super::super::twins::{create_row_tables, days_ago, page};
@@ -305,7 +305,12 @@ impl World {
         loop {
             let step = self
                 .storage
-                .archive_retain(self.model.archives[archive].id, retention, 4)
+                .archive_retain(
+                    self.model.archives[archive].id,
+                    retention,
+                    4,
+                    Cause::Request,
+                )
                 .await;
             if self.is_refused(&step) {
                 return;
@@ -350,9 +355,13 @@ impl World {
         self.log_event(format!("remove archive {index}"));
         let archive = &mut self.model.archives[index];
         let removed = if archive.is_room {
-            self.storage.room_destroy(archive.id, None, &[]).await
+            self.storage
+                .room_destroy(archive.id, None, &[], Cause::Request)
+                .await
         } else {
-            self.storage.account_remove(archive.id, &[]).await
+            self.storage
+                .account_remove(archive.id, &[], Cause::Request)
+                .await
         };
         assert!(removed.unwrap());
         while self.storage.sweep(NOW).await.unwrap() > 0 {}

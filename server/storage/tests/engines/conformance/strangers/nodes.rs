@@ -3,6 +3,8 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
+use eider_storage::Cause;
+
 use super::*;
 
 pub(super) async fn reads(s: &Arc<dyn Storage>, node: i64, coverage: &mut Coverage) {
@@ -66,11 +68,16 @@ pub(super) async fn writes(s: &Arc<dyn Storage>, node: i64, coverage: &mut Cover
     coverage.check("pubsub_retract", retracted.is_empty());
     coverage.check(
         "pubsub_purge",
-        s.pubsub_purge(EVE, node, None).await.unwrap() == 0,
+        s.pubsub_purge(EVE, node, None, Cause::Request)
+            .await
+            .unwrap()
+            == 0,
     );
     coverage.check(
         "pubsub_delete",
-        !s.pubsub_delete(EVE, node, None).await.unwrap(),
+        !s.pubsub_delete(EVE, node, None, Cause::Request)
+            .await
+            .unwrap(),
     );
     let new = relation("pending");
     let subscribed = s.pubsub_subscribe(EVE, node, &new, 9).await;
@@ -94,11 +101,15 @@ pub(super) async fn writes(s: &Arc<dyn Storage>, node: i64, coverage: &mut Cover
         "pubsub_create",
         s.pubsub_items(EVE, NODE, 9).await.unwrap().is_empty(),
     );
-    s.pubsub_delete(EVE, own().await, None).await.unwrap();
+    s.pubsub_delete(EVE, own().await, None, Cause::Request)
+        .await
+        .unwrap();
     s.pubsub_create_for(EVE, NODE, b"{}", EVE, 1, NOW)
         .await
         .unwrap();
     let empty = s.pubsub_items(EVE, NODE, 9).await.unwrap().is_empty();
     coverage.check("pubsub_create_for", empty);
-    s.pubsub_delete(EVE, own().await, None).await.unwrap();
+    s.pubsub_delete(EVE, own().await, None, Cause::Request)
+        .await
+        .unwrap();
 }

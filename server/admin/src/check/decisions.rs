@@ -1,0 +1,38 @@
+//! Reports what Eider leaves to the operator: the next owner of a room, and what a full upload quota does after an upgrade.
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::run::Server;
+use crate::operations::deletions::DecisionList;
+
+const OWNERLESS: Kind = Kind {
+    id: "room-ownerless",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the room {room} has no owner",
+    effect: "only administrators can change its settings or delete it",
+    remedy: "run `eider room set {room} --owner ACCOUNT`, or `eider room destroy {room}`",
+};
+
+const EVICTING: Kind = Kind {
+    id: "uploads-evicting",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "a full upload quota deletes the account's oldest files, as it did before version 0.6",
+    effect: "old photos disappear for everybody, without a warning",
+    remedy: "set `uploads.evict_oldest` to false to refuse new files instead, or to true to keep this behaviour",
+};
+
+pub const KINDS: &[&Kind] = &[&OWNERLESS, &EVICTING];
+
+pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
+    // Another check reports a database that does not answer.
+    let open = server.call(DecisionList {}).await.unwrap_or_default();
+    let mut findings = Vec::new();
+    for room in &open.ownerless_rooms {
+        findings.push(OWNERLESS.finding(&[("room", room)]));
+    }
+    if open.evicts_by_default {
+        findings.push(EVICTING.finding(&[]));
+    }
+    findings
+}

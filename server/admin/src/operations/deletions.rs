@@ -1,0 +1,140 @@
+//! Operations on what Eider leaves to the operator: large deletions that wait, and decisions that are still open.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use eider_config::Config;
+use eider_storage::{Error, Storage};
+use eider_uploads::quota;
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::protocol::Failure;
+use crate::runtime::maintenance::pace::Record;
+use crate::runtime::maintenance::{pace, waiting};
+
+/// How long a command waits for the counts. The alert gets them later.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The rooms without an owner that are listed for one host.
+const ROOMS_MAX: u32 = 20;
+
+pub(super) const OPERATIONS: &[Entry] =
+    &[Entry::of::<DeletionsConfirm>(), Entry::of::<DecisionList>()];
+
+inputs! {
+    /// Ends the wait of the deletions that follow from a lower limit, an import or a step of the clock.
+    pub struct DeletionsConfirm {
+        /// Only shows what waits.
+        #[serde(default)]
+        pub dry_run: bool,
+    }
+
+    /// Lists the decisions that Eider does not make by itself.
+    pub struct DecisionList {}
+}
+
+/// The deletions that wait.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct WaitingDeletions {
+    /// What has changed. It is empty if nothing waits.
+    pub steps: Vec<String>,
+    /// The running time after which the first step is taken without a confirmation.
+    pub hours_left: u64,
+    /// About how much of each kind of data would be deleted, if that could be counted in time.
+    pub counts: Option<BTreeMap<String, u64>>,
+}
+
+impl WaitingDeletions {
+    /// The steps and their counts, as one phrase.
+    pub fn summary(&self) -> String {
+        let amount = match &self.counts {
+            None => "data that has not been counted yet".to_owned(),
+            Some(counts) if counts.is_empty() => "nothing so far".to_owned(),
+            Some(counts) => {
+                let kinds = counts
+                    .iter()
+                    .map(|(kind, count)| format!("{kind}: {count}"));
+                Vec::from_iter(kinds).join(", ")
+            }
+        };
+        format!("{} (to be deleted: {amount})", self.steps.join("; "))
+    }
+}
+
+impl fmt::Display for WaitingDeletions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "deletions wait for {} hours, or for `eider storage confirm-deletions`: {}",
+            self.hours_left,
+            self.summary()
+        )
+    }
+}
+
+/// What the operator still has to decide.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct OpenDecisions {
+    /// Some of the persistent rooms that have no owner.
+    pub ownerless_rooms: Vec<String>,
+    /// Whether a full quota deletes old files only because an earlier version has created the database.
+    pub evicts_by_default: bool,
+}
+
+/// What waits with this configuration.
+pub(super) async fn waiting_now(
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<WaitingDeletions, Error> {
+    let record = Record::read(storage, config).await?;
+    let counted = timeout(COUNT_TIMEOUT, waiting::count(storage, config, &record)).await;
+    Ok(WaitingDeletions {
+        counts: counted.ok().and_then(Result::ok),
+        ..waiting::describe(&record)
+    })
+}
+
+impl Operation for DeletionsConfirm {
+    type Output = WaitingDeletions;
+    // The keeper's clock and configuration are those that count.
+    const DECLARATION: Declaration = Declaration::changes("server", "deletions-confirm")
+        .freeing_space()
+        .on(Placement::Keeper)
+        .needs(Needs::Database)
+        .control_socket_only();
+    audit!(dry_run);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let found = waiting_now(context.storage(), &context.config).await?;
+        if !self.dry_run {
+            pace::confirm(context.storage(), &context.config).await?;
+        }
+        Ok(found)
+    }
+}
+
+impl Operation for DecisionList {
+    type Output = OpenDecisions;
+    const DECLARATION: Declaration = Declaration::reads("server", "decision-list")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (storage, config) = (context.storage(), &*context.config);
+        let mut open = OpenDecisions::default();
+        for host in &config.hosts {
+            let service = host.rooms_domain();
+            for name in storage.room_list_ownerless(&service, ROOMS_MAX).await? {
+                open.ownerless_rooms.push(format!("{name}@{service}"));
+            }
+        }
+
+        let takes_uploads = config.hosts.iter().any(|host| config.takes_uploads(host));
+        if takes_uploads && config.uploads.evict_oldest.is_none() {
+            open.evicts_by_default = quota::evicts(storage, config).await?;
+        }
+        Ok(open)
+    }
+}

@@ -1,0 +1,39 @@
+//! Decides what a full quota does: it refuses the new file, or *evicts* the account's oldest ones.
+
+use eider_config::Config;
+use eider_storage::{Error, Storage};
+
+use crate::store::owner;
+
+/// Whether old files make room. An upgraded installation keeps that behaviour until its operator decides.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn evicts(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
+    match config.uploads.evict_oldest {
+        Some(evicts) => Ok(evicts),
+        None => owner::is_upgraded(storage).await,
+    }
+}
+
+/// The size beyond which an account's files are evicted when a new one has arrived.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn eviction_limit(storage: &dyn Storage, config: &Config) -> Result<u64, Error> {
+    if evicts(storage, config).await? {
+        Ok(config.uploads.quota_bytes)
+    } else {
+        Ok(u64::MAX)
+    }
+}
+
+/// A size as users read it, for example `3.5 MB`.
+pub fn size_text(bytes: u64) -> String {
+    let (unit, name) = match bytes {
+        0..1_000_000 => (1e3, "kB"),
+        1_000_000..1_000_000_000 => (1e6, "MB"),
+        _ => (1e9, "GB"),
+    };
+    format!("{:.1} {name}", bytes as f64 / unit)
+}
