@@ -308,6 +308,8 @@ describe("a family", { concurrency: 4 }, () => {
     await anna.say(group, "hello");
     await anna.chat.groups.invite(group, carla.address);
     await anna.chat.groups.setRole(group, carla.address, "none");
+    await assert.rejects(anna.chat.groups.leave(group), { code: "last-owner" });
+    await anna.chat.groups.setRole(group, bert.address, "admin");
     await anna.chat.groups.leave(group);
     await equals(async () => (await bert.chat.groups.rights(group)).role, "owner");
 

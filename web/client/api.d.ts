@@ -58,6 +58,8 @@ export interface Reason {
     code: string;
     /** An explanation in English. */
     message: string;
+    /** With `upload-failed`, if the account's quota is full: the bytes that its files take, and may take. */
+    quota?: { used: number; max: number };
 }
 
 export class ChatError extends Error implements Reason {

@@ -8,6 +8,7 @@ import { fill, sizeText, texts } from '../texts/texts.js';
 import { classes, Icon } from '../ui/basics.js';
 import { attempt } from '../ui/toast.js';
 import { html, useLayoutEffect, useState } from '../vendor/preact.js';
+import { useIsGone } from './gone.js';
 import { mediaOf, shapeOf } from './media.js';
 import { OutgoingPhoto, useOutgoingPhoto } from './outgoing-photos.js';
 import { fileLabel } from './preview.js';
@@ -34,6 +35,7 @@ export function Attachment({ file, message, timeline }) {
     const [isBroken, setBroken] = useState(false);
     const { state } = useLive(client().status);
     useLayoutEffect(() => setBroken(false), [state, url]);
+    const isGone = useIsGone(isBroken ? url : undefined);
 
     const media = mediaOf(file);
     const shape = shapeOf(file);
@@ -59,6 +61,7 @@ export function Attachment({ file, message, timeline }) {
         if (photo) return html`<${OutgoingPhoto} photo=${photo}>${bar}<//>`;
         return html`<div class=${look}>${describe(bar || name)}</div>`;
     }
+    if (isGone) return html`<div class=${look} style=${shape}>${describe(texts.fileGone)}</div>`;
     const source = isOwnSite(url) ? texts.download : fill(texts.loadFrom, { site: siteOf(url) });
     const [tag, action] = isEncryptedUrl(url)
         ? ['button', { onClick: () => attempt(saveFile(file)) }]

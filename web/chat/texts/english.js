@@ -32,6 +32,8 @@ export const ENGLISH = {
     tooLarge: 'This is too large to send.',
     fileTooLarge: '“{name}” is too large. The limit is {size}.',
     uploadFailed: 'The file could not be uploaded.',
+    quotaFull:
+        'Your storage is full: {used} of {size} are in use. Delete files on your account page.',
     mayHaveArrived: 'It may have arrived already.',
     notOffered: 'This server does not offer that.',
 
@@ -269,6 +271,7 @@ export const ENGLISH = {
     download: 'Download',
     loadFrom: 'Load from {site}',
     cannotShow: 'Could not be shown. Try downloading it.',
+    fileGone: 'This file has been deleted.',
     uploading: 'Uploading',
     play: 'Play',
     pause: 'Pause',

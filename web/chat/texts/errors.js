@@ -1,6 +1,6 @@
 // Explains the library's errors in everyday words.
 
-import { texts } from './texts.js';
+import { fill, sizeText, texts } from './texts.js';
 
 /** @import { Reason } from '../../client/api.js' */
 
@@ -41,5 +41,8 @@ export const codeOf = (error) => String(/** @type {Reason | undefined} */ (error
 /** @param {unknown} error @param {Explanations} [specific] What some codes mean for this action. */
 export function explain(error, specific) {
     if (error instanceof ExplainedError) return error.message;
+    const quota = /** @type {Reason | undefined} */ (error)?.quota;
+    if (quota)
+        return fill(texts.quotaFull, { used: sizeText(quota.used), size: sizeText(quota.max) });
     return texts[specific?.[codeOf(error)] ?? GENERAL[codeOf(error)]] ?? texts.failed;
 }

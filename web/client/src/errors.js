@@ -11,6 +11,8 @@ export class ChatError extends Error {
         this.name = 'ChatError';
         this.code = code;
         this.isTemporary = isTemporary;
+        /** @type {import('../api.js').Reason['quota']} */
+        this.quota = undefined;
     }
 }
 
@@ -35,6 +37,13 @@ export function errorOf(element) {
         );
     }
 
+    const usage = element?.getChild('quota', ns.EIDER_UPLOAD);
+    if (usage) {
+        const error = new ChatError('upload-failed', 'The upload quota is full.');
+        error.quota = { used: Number(usage.attrs.used), max: Number(usage.attrs.max) };
+        return error;
+    }
+
     const code =
         element
             ?.getChildElements()
@@ -51,7 +60,7 @@ export function errorOf(element) {
 /** @param {unknown} error @returns {import('../api.js').Reason} */
 export function reasonOf(error) {
     return error instanceof ChatError
-        ? { code: error.code, message: error.message }
+        ? { code: error.code, message: error.message, ...(error.quota && { quota: error.quota }) }
         : { code: 'unexpected', message: `${error}` };
 }
 
