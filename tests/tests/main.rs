@@ -3,6 +3,7 @@
 //! `scripts.rs` is a second binary because it has a command line of its own.
 
 mod access;
+mod accidents;
 mod acme;
 mod ageing;
 mod alerts;

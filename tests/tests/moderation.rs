@@ -128,6 +128,8 @@ async fn accounts_that_are_not_approved_expire() -> Result<()> {
     database.execute_batch("UPDATE account SET created_at = 1 WHERE localpart <> 'fresh'")?;
     drop(database);
     server.run()?;
+    // Otherwise the clock is trusted only after an hour.
+    run(&server, "storage confirm-deletions", "").await?;
     // Accounts expire in the order of their names, so the others have had their turn.
     logged(&server, "not approved in time", 1).await?;
     let left = run(&server, "user list --names", "").await?;

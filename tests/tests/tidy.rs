@@ -29,7 +29,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
     (
         "server/core/src/",
         &[
-            "ban_lists destination spec",
+            "automatic ban_lists destination spec",
             "peers",
             "hooks",
             "sessions",

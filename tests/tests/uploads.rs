@@ -251,9 +251,38 @@ async fn a_client_that_stops_half_way_leaves_nothing() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_full_quota_refuses_until_the_user_deletes_a_file() -> Result<()> {
+    let (bench, browser, mut anna) =
+        Bench::start(FileLocation::Folder, "quota_bytes = 3000").await?;
+    let photo = slot(&mut anna, "photo.jpg", 2_000, "").await?;
+    browser.exchange(&photo, &[b'x'; 2_000]).await?;
+    ensure!(slot(&mut anna, "film.mp4", 2_000, "").await.is_err());
+
+    let page = crate::pages::log_in(&bench.server, "anna", "pencil").await?;
+    page.expect(200, &["photo.jpg", "2.0 kB / 3.0 kB"]);
+    let delete = format!(
+        "delete_file&file={}",
+        page.between("name='file' value='", '\'')?
+    );
+    crate::pages::act(&bench.server, page.ticket()?, &delete).await?;
+    ensure!(browser.get(&photo.get, "").await?.status == 404);
+    let film = slot(&mut anna, "film.mp4", 2_000, "").await?;
+    browser.exchange(&film, &[b'y'; 2_000]).await?;
+
+    // A database of version 0.5 has no such key.
+    bench
+        .database()?
+        .execute("DELETE FROM meta WHERE key = 'owner'", [])?;
+    let findings = bench.server.json_rows(&["check", "--no-dns"])?;
+    ensure!(findings.iter().any(|one| one["id"] == "uploads-evicting"));
+    slot(&mut anna, "next.mp4", 2_000, "").await.map(drop)
+}
+
+#[tokio::test]
 async fn old_files_make_room_and_all_go_with_their_account() -> Result<()> {
     for place in BOTH {
-        let (bench, browser, mut anna) = Bench::start(place, "quota_bytes = 100").await?;
+        let (bench, browser, mut anna) =
+            Bench::start(place, "quota_bytes = 100\nevict_oldest = true").await?;
         let mut urls = Vec::new();
         for content in ["one", "two", "three"] {
             let file = content.repeat(10);

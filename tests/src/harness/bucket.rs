@@ -1,16 +1,27 @@
 //! A bucket for uploads, served by versitygw, which is S3-compatible and verifies signatures.
+//!
+//! With `EIDER_BUCKET=garage`, it is served by Garage instead. [`Bucket::files`] is then empty, and there is no CORS rule.
 
 use std::path::PathBuf;
-use std::process::Child;
+use std::process::{Child, Command};
 
 use anyhow::{Context, Result};
 
 use super::authority::{await_port, certificate, spawn, tool};
-use super::{free_port, temporary_directory};
+use super::{external, free_port, repository, temporary_directory};
 
 const NAME: &str = "files";
 const ACCESS_KEY: &str = "eider";
 const SECRET_KEY: &str = "the key of a bucket that is gone in a minute";
+/// Garage accepts only keys of this form.
+const GARAGE_KEYS: (&str, &str) = (
+    "GK000000000000000000000001",
+    "0000000000000000000000000000000000000000000000000000000000000001",
+);
+
+fn is_garage() -> bool {
+    std::env::var_os("EIDER_BUCKET").is_some_and(|name| name == "garage")
+}
 
 /// A running server with one bucket. Dropping it kills the process and removes its files.
 pub struct Bucket {
@@ -41,8 +52,15 @@ impl Bucket {
         Ok(bucket)
     }
 
-    /// Starts it again.
-    pub fn run(&mut self) -> Result<()> {
+    fn garage(&self) -> Result<Command> {
+        let mut command = external(repository().join("tests/common/garage"));
+        command.arg(&self.directory);
+        command.args([self.port, free_port()?, free_port()?].map(|port| port.to_string()));
+        command.args([NAME, GARAGE_KEYS.0, GARAGE_KEYS.1]);
+        Ok(command)
+    }
+
+    fn versitygw(&self) -> Result<Command> {
         let mut command = tool("versitygw")?;
         command.args(["--port", &format!("127.0.0.1:{}", self.port)]);
         command.args(["--cors-allow-origin", &self.origin]);
@@ -51,6 +69,16 @@ impl Bucket {
         command.arg("posix").arg(self.directory.join("buckets"));
         command.env("ROOT_ACCESS_KEY", ACCESS_KEY);
         command.env("ROOT_SECRET_KEY", SECRET_KEY);
+        Ok(command)
+    }
+
+    /// Starts it again.
+    pub fn run(&mut self) -> Result<()> {
+        let command = if is_garage() {
+            self.garage()?
+        } else {
+            self.versitygw()?
+        };
         let log = self.directory.join("log");
         let mut gateway = spawn(command, &log)?;
         let listening = await_port(&mut gateway, self.port);
@@ -74,8 +102,13 @@ impl Bucket {
 
     /// The configuration that makes a server use this bucket.
     pub fn config(&self) -> String {
+        let (access_key, secret_key) = if is_garage() {
+            GARAGE_KEYS
+        } else {
+            (ACCESS_KEY, SECRET_KEY)
+        };
         format!(
-            "[uploads.bucket]\nname = '{NAME}'\nendpoint = '{}'\naccess_key = '{ACCESS_KEY}'\nsecret_key = '{SECRET_KEY}'\n",
+            "[uploads.bucket]\nname = '{NAME}'\nendpoint = '{}'\naccess_key = '{access_key}'\nsecret_key = '{secret_key}'\n",
             self.endpoint
         )
     }

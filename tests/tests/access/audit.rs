@@ -124,7 +124,7 @@ async fn the_oldest_entries_beyond_the_limit_are_deleted() -> Result<()> {
     database.execute_batch("UPDATE audit_entry SET host = 'quiet.example' WHERE at = 1")?;
     server.run()?;
     until(async || {
-        let sql = "SELECT count(*), min(at) FILTER (WHERE host IS NULL) FROM audit_entry";
+        let sql = "SELECT count(*), min(at) FILTER (WHERE host IS NULL) FROM audit_entry WHERE caller <> 'server'";
         let left: (i64, i64) = database.query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)))?;
         // That entry and the one of `user add` stay, which leaves room for the 998 entries from 603 to 1,600.
         ensure!(left == (1_000, 603), "{left:?}");

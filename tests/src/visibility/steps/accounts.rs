@@ -150,12 +150,21 @@ pub async fn remove(life: &mut Life<'_>, step: Step) -> Result<()> {
     Ok(())
 }
 
-/// If a room's last owner is removed, one of those with the next rank must become its owner. The model leaves open which.
+/// If a room's last owner is removed, one of its enabled admins must become its owner. The model leaves open which.
 async fn note_successor(life: &mut Life<'_>, who: Person, id: RoomId) -> Result<()> {
     let ranks = life.model.rooms[id].people.map(|standing| standing.rank);
-    let others = EVERYBODY.filter(|one| *one != who);
-    let highest = others.map(|one| ranks[one]).max().unwrap_or_default();
-    if ranks[who] != Rank::Owner || !matches!(highest, Rank::Admin | Rank::Member) {
+    let is_enabled = |one: usize| {
+        !matches!(
+            life.model.accounts[one].status,
+            Status::Disabled | Status::Removed
+        )
+    };
+    let admins =
+        Vec::from_iter(EVERYBODY.filter(|one| ranks[*one] == Rank::Admin && is_enabled(*one)));
+    let has_other_owner = EVERYBODY
+        .filter(|one| *one != who)
+        .any(|one| ranks[one] == Rank::Owner);
+    if ranks[who] != Rank::Owner || has_other_owner || admins.is_empty() {
         return Ok(());
     }
 
@@ -163,9 +172,7 @@ async fn note_successor(life: &mut Life<'_>, who: Person, id: RoomId) -> Result<
     let answer = life.site.api(Host::A, &query, Value::Null).await?;
     let room = answer.json()["result"].take();
     let is_owner = |one: &Person| room["owners"] == json!([life.names.jid(*one)]);
-    let successor = EVERYBODY
-        .filter(|one| ranks[*one] == highest)
-        .find(is_owner);
+    let successor = admins.into_iter().find(is_owner);
     let successor = successor.with_context(|| format!("the room has no successor: {room}"))?;
     life.model.rooms[id].people[successor].set_rank(Rank::Owner);
     Ok(())

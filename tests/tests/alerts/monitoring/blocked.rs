@@ -71,7 +71,42 @@ pub(super) async fn faults(setup: &mut Setup) -> Result<()> {
     };
     setup.fire_and_clear("token-expiring", age).await?;
 
+    automatic_changes(setup).await?;
     slow_writes_fill_a_pool(setup).await
+}
+
+async fn reconfigure(setup: &Setup, options: &str) -> Result<()> {
+    for member in &setup.cluster.members {
+        member.change_config(options)?;
+        super::command(member, "reload").await?;
+    }
+    Ok(())
+}
+
+async fn automatic_changes(setup: &mut Setup) -> Result<()> {
+    let mistype = async |setup: &Setup, on: bool| {
+        let quota = if on { 100 } else { 0 };
+        reconfigure(setup, &format!("archive.quota_messages = {quota}")).await
+    };
+    setup.fire_and_clear("deletions-waiting", mistype).await?;
+
+    // The second host has one account, which this source does not know.
+    let forget = async |setup: &Setup, on: bool| {
+        let mut source = String::new();
+        if on {
+            let (dsn, query) = (
+                &setup.cluster.dsn,
+                "SELECT host AS password FROM account WHERE host = $1",
+            );
+            source = format!(
+                ", source = {{ kind = 'sql', sql = {{ dsn = '{dsn}', query = '{query}' }} }}"
+            );
+        }
+        let hosts =
+            format!("hosts = [{{ name = 'localhost' }}, {{ name = 'second.localhost'{source} }}]");
+        reconfigure(setup, &hosts).await
+    };
+    setup.fire_and_clear("accounts-suspended", forget).await
 }
 
 async fn slow_writes_fill_a_pool(setup: &mut Setup) -> Result<()> {

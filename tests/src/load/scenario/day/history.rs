@@ -14,7 +14,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use eider_storage::{
-    AccountId, Commit, MessageKind, NewMessage, OwnerRow, Position, RoomSettings, RowFlags,
+    AccountId, Cause, Commit, MessageKind, NewMessage, OwnerRow, Position, RoomSettings, RowFlags,
     StatusUpdate, Storage, Timestamp, Trust, Watermark,
 };
 use sqlx::PgConnection;
@@ -213,7 +213,9 @@ impl History {
         }
         storage.archive_commit(commit).await?;
         for account in self.removed() {
-            storage.account_remove(owners[&account], &[]).await?;
+            storage
+                .account_remove(owners[&account], &[], Cause::Request)
+                .await?;
         }
         while storage.sweep(now).await? > 0 {}
         Ok(())

@@ -1,0 +1,260 @@
+//! A server with a directory of users and a clock that the test sets, and the manual's commands for its backups.
+
+use std::fs;
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{
+    Bucket, Kind, Server, Slapd, eider, is_long, isolated, refuse_in_first_tier, repository,
+};
+use tokio::time::sleep;
+
+pub const HOUR: i64 = 3_600;
+pub const YEAR: i64 = 365 * 24 * HOUR;
+const PEOPLE: &str = "ou=people,dc=example,dc=org";
+const GROUPS: &str = "ou=groups,dc=example,dc=org";
+const ROOT: &str = "dc=example,dc=org";
+
+static DATABASES: AtomicU32 = AtomicU32::new(0);
+
+/// Where the uploads are.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Store {
+    DataDirectory,
+    Directory,
+    Bucket,
+}
+
+pub struct Site<'a> {
+    pub server: Server,
+    pub bucket: Option<Bucket>,
+    slapd: Slapd,
+    postgres: Option<&'a Postgres>,
+    /// What all servers of this site share.
+    options: Vec<String>,
+    /// The seconds by which their clock is ahead.
+    offset: AtomicI64,
+}
+
+fn directory() -> Result<Slapd> {
+    let slapd = Slapd::start("")?;
+    for name in ["anna", "bert"] {
+        slapd.add_user(name, "pencil")?;
+    }
+    for (group, member) in [("Class", "anna"), ("Staff", "bert")] {
+        let member = Slapd::dn(member);
+        slapd.change(&format!(
+            "dn: cn={group},{GROUPS}\nobjectClass: groupOfNames\nmember: {member}\n"
+        ))?;
+    }
+    Ok(slapd)
+}
+
+/// The shell block of the manual's page on backups that contains `text`.
+fn from_manual(text: &str) -> Result<String> {
+    let page = fs::read_to_string(repository().join("docs/operate/backup-and-restore.md"))?;
+    let mut blocks = page
+        .split("```sh\n")
+        .skip(1)
+        .filter_map(|rest| rest.split("```").next());
+    let block = blocks.find(|block| block.contains(text));
+    Ok(block.context("the manual has no such block")?.to_owned())
+}
+
+impl<'a> Site<'a> {
+    pub fn start(postgres: Option<&'a Postgres>, store: Store) -> Result<Site<'a>> {
+        refuse_in_first_tier("libfaketime and rsync");
+        let mut server = Server::plan(Kind::Eider, "")?;
+        let etc = server.directory.join("etc");
+        fs::create_dir(&etc)?;
+        // This certificate is valid whatever the clock says.
+        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
+        fs::write(etc.join("localhost.crt"), made.cert.pem())?;
+        fs::write(etc.join("localhost.key"), made.signing_key.serialize_pem())?;
+        server.authority = etc.join("localhost.crt");
+
+        let slapd = directory()?;
+        // Without TLS, because the directory's certificate would expire.
+        let mut options = vec![format!(
+            "tls.certificate_directory = '{}'\narchive.retention_days = 365\nuploads.message_days = 365\n\
+             [[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'ldap'\nrecheck_seconds = 2\nlocal_accounts = ['bot']\n\
+             [hosts.source.ldap]\ngroup_base = '{GROUPS}'\n{}",
+            etc.display(),
+            slapd
+                .options()
+                .replace("ca_file", "starttls = false\n# ca_file")
+                .replace("localhost:", "127.0.0.1:")
+        )];
+        let mut bucket = None;
+        if store == Store::Bucket {
+            options.push(bucket.insert(Bucket::start("*")?).config());
+        } else if store == Store::Directory {
+            let uploads = server.directory.join("uploads");
+            fs::create_dir(&uploads)?;
+            options.push(format!("uploads.directory = '{}'", uploads.display()));
+        }
+
+        let site = Site {
+            server,
+            bucket,
+            slapd,
+            postgres,
+            options,
+            offset: AtomicI64::new(0),
+        };
+        site.set_clock(0)?;
+        site.configure(&site.server)?;
+        site.server.run()?;
+        Ok(site)
+    }
+
+    fn configure(&self, server: &Server) -> Result<()> {
+        for options in &self.options {
+            server.change_config(options)?;
+        }
+        if let Some(bucket) = &self.bucket {
+            server.trust(&bucket.trusted);
+        }
+        // The monotonic clock jumps too, so the server takes a jump for running time.
+        let clock = self.server.directory.join("clock").display().to_string();
+        server.environment(vec![
+            (
+                "LD_PRELOAD",
+                "/usr/$LIB/faketime/libfaketimeMT.so.1".to_owned(),
+            ),
+            ("FAKETIME_TIMESTAMP_FILE", clock),
+            ("FAKETIME_NO_CACHE", "1".to_owned()),
+            ("NO_FAKE_STAT", "1".to_owned()),
+        ]);
+        self.use_new_database(server)
+    }
+
+    pub fn second_server(&self) -> Result<Server> {
+        let server = Server::plan(Kind::Eider, "")?;
+        self.configure(&server)?;
+        Ok(server)
+    }
+
+    /// On PostgreSQL, gives a server an empty database.
+    pub fn use_new_database(&self, server: &Server) -> Result<()> {
+        let Some(postgres) = self.postgres else {
+            return Ok(());
+        };
+        let name = format!("site{}", DATABASES.fetch_add(1, Ordering::Relaxed));
+        let dsn = postgres.database(&name)?;
+        server.change_config(&format!(
+            "storage = {{ engine = 'postgres', dsn = '{dsn}' }}"
+        ))
+    }
+
+    pub fn stop(&self) {
+        // It may have refused to start.
+        let _ = self.server.terminate();
+    }
+
+    pub fn set_clock(&self, offset: i64) -> Result<()> {
+        self.offset.store(offset, Ordering::Relaxed);
+        let next = self.server.directory.join("clock.next");
+        fs::write(&next, format!("{offset:+}"))?;
+        Ok(fs::rename(next, self.server.directory.join("clock"))?)
+    }
+
+    pub async fn pass_hours(&self, hours: i64) -> Result<()> {
+        self.pass_hours_on(&self.server, hours).await
+    }
+
+    /// Starts a server unless it is running, and lets time pass in jumps. It is no error if it refuses to start.
+    pub async fn pass_hours_on(&self, server: &Server, hours: i64) -> Result<()> {
+        // A bucket refuses signatures from another time, so the server begins in the past, and arrives at the present.
+        if self.bucket.is_some() && self.offset.load(Ordering::Relaxed) == 0 {
+            self.stop();
+            self.set_clock(-hours * HOUR)?;
+        }
+        if !server.runs() && server.run().is_err() {
+            return Ok(());
+        }
+
+        // Each jump causes one pass of each task. Version 0.5 needs 256 passes to go through all files.
+        let (jumps, pause) = if is_long() { (288, 100) } else { (12, 250) };
+        sleep(Duration::from_millis(500)).await;
+        let start = self.offset.load(Ordering::Relaxed);
+        for jump in 1..=jumps {
+            self.set_clock(start + hours * HOUR * jump / jumps)?;
+            // The request wakes the server's timers.
+            let _ = server.fetch("/readyz").await;
+            sleep(Duration::from_millis(pause)).await;
+        }
+        if self.bucket.is_some() {
+            // Time for the server to find the bucket working, and for a pass over its files.
+            sleep(Duration::from_secs(25)).await;
+        }
+        Ok(())
+    }
+
+    /// Moves anna and her group out of the search bases, or back.
+    pub fn misplace_entries(&self, is_misplaced: bool) -> Result<()> {
+        for (entry, base) in [("uid=anna", PEOPLE), ("cn=Class", GROUPS)] {
+            let (from, to) = if is_misplaced {
+                (base, ROOT)
+            } else {
+                (ROOT, base)
+            };
+            self.slapd.change(&format!(
+                "dn: {entry},{from}\nchangetype: modrdn\nnewrdn: {entry}\ndeleteoldrdn: 1\nnewsuperior: {to}\n"
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// Runs commands in the server's directory, which stands for the manual's paths.
+    pub fn shell(&self, script: &str) -> Result<String> {
+        let here = self.server.directory.display();
+        let command = format!("{} --config {here}/eider.toml", eider()?.display());
+        let script = script
+            .replace(
+                "sudo -u eider eider --config /etc/eider/eider.toml",
+                &command,
+            )
+            .replace("/var/backups/eider", &format!("{here}/backups"))
+            .replace("/var/lib/eider", &format!("{here}/data"))
+            .replace("/etc/eider", &format!("{here}/etc"));
+        let mut shell = isolated("sh");
+        shell
+            .arg("-ec")
+            .arg(format!("systemctl() {{ :; }}; chown() {{ :; }}\n{script}"));
+        if let Some(bucket) = &self.bucket {
+            shell.env("SSL_CERT_FILE", &bucket.trusted);
+        }
+        let output = shell.current_dir(&self.server.directory).output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{script}: {error}");
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// Runs the manual's nightly script, and returns the path of its first backup.
+    pub fn nightly_backup(&self) -> Result<String> {
+        self.shell("mkdir -p backups/database")?;
+        self.shell(&from_manual("--keep 14 database")?)?;
+        let first = self.shell("ls -d $PWD/backups/database/* | head -n 1")?;
+        Ok(first.trim().to_owned())
+    }
+
+    /// Restores the data directory and the database with the manual's commands.
+    pub fn restore(&self, backup: &str) -> Result<()> {
+        self.stop();
+        self.use_new_database(&self.server)?;
+        let mut script = from_manual("mv /var/lib/eider ")?;
+        script = script.replace("/var/backups/eider/database/first.backup", backup);
+        let help = self
+            .server
+            .command_line()?
+            .args(["restore", "--help"])
+            .output()?;
+        if !String::from_utf8_lossy(&help.stdout).contains("--adopt") {
+            script = script.replace(" --adopt", "");
+        }
+        self.shell(&script).map(drop)
+    }
+}
