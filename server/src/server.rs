@@ -48,6 +48,7 @@ use eider_tls::TlsContext;
 use eider_tls::acme::{Rows, Vault, own_seal};
 use eider_uploads::store::Files;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::announcement::announce;
 pub(crate) use self::certificates::{follow, watch_certificates};
@@ -398,7 +399,26 @@ pub(crate) fn start_maintenance(
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
     tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
-    // Everything below that deletes by age or by number follows this pace.
+    let eraser = erasure::Eraser {
+        storage: storage.clone(),
+        changes: core.extensions.changes.clone(),
+        rooms: Some(core.parts.router.rooms().clone()),
+    };
+    let erasing = eraser.run(reloader.watch());
+    tasks::spawn(stop.clone().run_until_cancelled_owned(erasing));
+    let groups = core.extensions.groups.clone().run();
+    tasks::spawn(stop.clone().run_until_cancelled_owned(groups));
+    start_paced(reloader, core, storage, files, stop);
+}
+
+/// Starts the tasks that delete by age or by number, and the one that sets their pace.
+fn start_paced(
+    reloader: &Reloader,
+    core: &Core,
+    storage: &Arc<dyn Storage>,
+    files: Option<&Arc<Files>>,
+    stop: CancellationToken,
+) {
     let (publisher, pace) = watch::channel(eider_core::automatic::Pace::default());
     let metrics = &core.parts.metrics;
     let pacing = maintenance::pace::run(
@@ -423,15 +443,6 @@ pub(crate) fn start_maintenance(
         eider_base::clock::timestamp(),
     );
     tasks::spawn(stop.clone().run_until_cancelled_owned(transfers));
-    let eraser = erasure::Eraser {
-        storage: storage.clone(),
-        changes: core.extensions.changes.clone(),
-        rooms: Some(core.parts.router.rooms().clone()),
-    };
-    let erasing = eraser.run(reloader.watch());
-    tasks::spawn(stop.clone().run_until_cancelled_owned(erasing));
-    let groups = core.extensions.groups.clone().run();
-    tasks::spawn(stop.clone().run_until_cancelled_owned(groups));
     // Remove accounts that have awaited approval for too long.
     let expiring = core
         .extensions

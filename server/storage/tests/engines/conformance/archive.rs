@@ -386,15 +386,13 @@ pub async fn retention(bench: &mut Bench) {
         not_before: Some(at_second(6)),
         rows_max: None,
     };
-    let step = s
-        .archive_retain(alice, old, 3, Cause::Request)
-        .await
-        .unwrap();
+    let retain = async |keep: ArchiveRetention, limit: u32| {
+        let step = s.archive_retain(alice, keep, limit, Cause::Request).await;
+        step.unwrap()
+    };
+    let step = retain(old, 3).await;
     assert_eq!((step.rows_deleted, step.more), (3, true));
-    let step = s
-        .archive_retain(alice, old, 3, Cause::Request)
-        .await
-        .unwrap();
+    let step = retain(old, 3).await;
     assert_eq!((step.rows_deleted, step.more), (1, false));
     let all = ArchiveFilter::default();
     let page = s
@@ -406,12 +404,7 @@ pub async fn retention(bench: &mut Bench) {
         not_before: None,
         rows_max: Some(4),
     };
-    assert!(
-        !s.archive_retain(alice, quota, 100, Cause::Request)
-            .await
-            .unwrap()
-            .more
-    );
+    assert!(!retain(quota, 100).await.more);
     let page = s
         .archive_query(alice, &all, &forward(None, 30))
         .await
@@ -419,16 +412,12 @@ pub async fn retention(bench: &mut Bench) {
     assert_eq!(positions_in(&page), [3, 15, 17, 18, 19, 20]);
     // Acknowledge the positions up to 2, and those from 9 to 16. That pays the debt of row 15, but not that of row 3.
     acknowledge(s, alice, 2, &[(9, 16)]).await;
-    s.archive_retain(alice, quota, 100, Cause::Request)
-        .await
-        .unwrap();
+    retain(quota, 100).await;
     let page = s.archive_query(alice, &all, &forward(None, 30)).await;
     let left = positions_in(&page.unwrap());
     assert_eq!(left, [3, 17, 18, 19, 20], "acknowledged out of order");
     acknowledge(s, alice, 20, &[]).await;
-    s.archive_retain(alice, quota, 100, Cause::Request)
-        .await
-        .unwrap();
+    retain(quota, 100).await;
     let page = s
         .archive_query(alice, &all, &forward(None, 30))
         .await

@@ -102,16 +102,10 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     .await
     .unwrap();
     // A deleted node is kept until its pending events have been sent.
-    assert!(
-        s.pubsub_delete(SERVICE, node, Some(b"deleted"), Cause::Request)
-            .await
-            .unwrap()
-    );
-    assert!(
-        !s.pubsub_delete(SERVICE, node, None, Cause::Request)
-            .await
-            .unwrap()
-    );
+    let deleted = s.pubsub_delete(SERVICE, node, Some(b"deleted"), Cause::Request);
+    assert!(deleted.await.unwrap());
+    let deleted = s.pubsub_delete(SERVICE, node, None, Cause::Request);
+    assert!(!deleted.await.unwrap());
     for wanted in ["news", "without a", "notice", "retracted", "purged"] {
         assert_eq!(complete_event(bench).await, wanted);
     }
