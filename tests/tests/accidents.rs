@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::is_long;
 use eider_tests::harness::postgres::Postgres;
 
-use self::site::{HOUR, Site, Store, YEAR};
+use self::site::{Site, Store, YEAR};
 use crate::commands::run;
 
 #[derive(Debug, Clone, Copy)]
@@ -169,9 +169,4 @@ async fn nothing_is_destroyed_on_postgresql() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_destroyed_in_a_bucket() -> Result<()> {
     stage(None, true, &[Accident::TestCopy]).await
-}
-
-/// Seconds in a number of days.
-fn days(count: i64) -> i64 {
-    count * 24 * HOUR
 }

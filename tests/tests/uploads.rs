@@ -338,3 +338,41 @@ async fn members_share_their_files() -> Result<()> {
     second.run()?;
     until_not_served(second).await
 }
+
+#[tokio::test]
+async fn a_moderated_message_takes_only_its_writers_file_with_it() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
+    let (server, room) = (&bench.server, "team@conference.localhost");
+    server.add_accounts(&["bert".to_owned()], "pencil").await?;
+    let mut bert = bench::log_in(server, "bert").await?;
+    let (own, other) = (
+        slot(&mut anna, "a.txt", 3, "").await?,
+        slot(&mut bert, "b.txt", 3, "").await?,
+    );
+    browser.exchange(&own, b"abc").await?;
+    browser.exchange(&other, b"abc").await?;
+    crate::commands::run(
+        server,
+        &format!("room create {room} --owner anna@localhost"),
+        "",
+    )
+    .await?;
+
+    let join = format!(
+        "<presence to='{room}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    anna.send(join.as_bytes()).await?;
+    anna.until(|node| node.children().any(|child| child.name == "subject"))
+        .await?;
+    let message = format!(
+        "<message type='groupchat' id='m' to='{room}'><body>{} {}</body></message>",
+        other.get, own.get
+    );
+    anna.send(message.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("m")).await?;
+
+    crate::commands::run(server, "room retract anna@localhost", "").await?;
+    bench.until_files(1).await?;
+    ensure!(browser.get(&other.get, "").await?.status == 200);
+    Ok(())
+}

@@ -52,7 +52,7 @@ pub async fn fill(site: &Site<'_>) -> Result<Filled> {
     let mut anna = log_in(server, "anna").await?;
     let mut requests = Vec::from(OWN_DATA.map(|(set, _)| set.to_owned()));
     requests.push(format!("{PRIVATE}>mine</note></query>"));
-    requests.push("<enable xmlns='urn:xmpp:push:0' jid='bert@localhost' node='phone'/>".to_owned());
+    requests.push("<enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='phone'/>".to_owned());
     for request in requests {
         let answer = anna.ask("set", "fill", &request).await?;
         ensure!(answer.attr("type") == Some("result"), "{answer}");
@@ -142,8 +142,11 @@ pub async fn read(site: &Site<'_>, filled: &Filled) -> Result<Vec<String>> {
         "device password: {}",
         has_device(site, filled).await?
     ));
-    let registrations = server.json_rows(&["push", "list", "anna@localhost"])?;
-    lines.push(format!("push registrations: {}", registrations.len()));
+    let pushed = Value::from(server.json_rows(&["push", "test", "anna@localhost"])?);
+    lines.push(format!(
+        "push registration: {}",
+        pushed.to_string().contains("push.localhost")
+    ));
     let room = Value::from(server.json_rows(&["room", "show", ROOM])?);
     lines.push(format!(
         "room: {} {}",

@@ -7,7 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{
-    Bucket, Kind, Server, Slapd, eider, is_long, isolated, refuse_in_first_tier, repository,
+    Bucket, Kind, Server, Slapd, eider, free_port, is_long, isolated, refuse_in_first_tier,
+    repository,
 };
 use tokio::time::sleep;
 
@@ -114,6 +115,11 @@ impl<'a> Site<'a> {
         for options in &self.options {
             server.change_config(options)?;
         }
+        server.change_config(&format!(
+            "components = [{{ name = 'push.localhost', secret = 'the secret of a component that never connects' }}]\n\
+             listeners.component = [{{ address = '127.0.0.1', port = {} }}]",
+            free_port()?
+        ))?;
         if let Some(bucket) = &self.bucket {
             server.trust(&bucket.trusted);
         }

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 
-use super::site::{Site, Store, YEAR};
-use super::{data, days};
+use super::data;
+use super::site::{HOUR, Site, Store, YEAR};
 use crate::commands::run;
 use crate::uploads::bench::{Browser, log_in};
 use crate::waiting::until;
@@ -76,7 +76,7 @@ async fn an_absent_user_loses_her_devices_after_seven_days() -> Result<()> {
     let filled = data::fill(&site).await?;
     site.misplace_entries(true)?;
     until_audited(&site, "accounts-rechecked").await?;
-    site.set_clock(days(6))?;
+    site.set_clock(6 * 24 * HOUR)?;
     site.pass_hours(36).await?;
     until("the devices are revoked", async || {
         Ok(run(&site.server, "--json audit", "")
