@@ -23,7 +23,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_muc::Rooms;
-use eider_storage::{AccountId, ErasedRooms, Storage, Timestamp};
+use eider_storage::{AccountId, Cause, ErasedRooms, Storage, Timestamp};
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
@@ -139,7 +139,9 @@ impl Eraser {
     /// its end, because the archive of any destroyed room may contain the account's messages. Its cutoff time is 0, so that it
     /// keeps room name reservations and the keys that detect resent messages.
     async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
-        self.storage.erasure_forget(&account.jid()).await?;
+        self.storage
+            .erasure_forget(&account.jid(), Cause::Request)
+            .await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}
         Ok(())
     }

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::sql::{Dialect, Sql, Transaction, statement};
-use crate::{AccountId, Error, Position, owners};
+use crate::{AccountId, Cause, Error, Position, owners};
 
 /// Storage of the erasure list, whose entries the server encodes without any names. An entry is *due* while its account may still
 /// exist and has to be erased, for example after a restore.
@@ -50,7 +50,7 @@ pub trait Erasures: Sql {
 
     /// Deletes the server's own records of a bare JID that are not deleted together with its account. This reads several tables
     /// without an index.
-    async fn erasure_forget(&self, account: &str) -> Result<(), Error> {
+    async fn erasure_forget(&self, account: &str, _cause: Cause) -> Result<(), Error> {
         for sql in forget_statements(self.dialect()) {
             let transaction = Transaction::of([statement!(sql, account)]);
             self.transact(transaction.for_maintenance()).await?;

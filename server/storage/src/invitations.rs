@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use crate::account_status::group_policy;
 use crate::groups::split_names;
 use crate::sql::{Dialect, Row, Sql, statement};
-use crate::{AccountId, Creator, Credentials, Error, HookEvent, Timestamp};
+use crate::{AccountId, Cause, Creator, Credentials, Error, HookEvent, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -238,7 +238,12 @@ pub trait Invitations: Sql {
     }
 
     /// Deletes up to `limit` invitations that expired before a time, except pending ones. Returns their number.
-    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+    async fn invitation_sweep(
+        &self,
+        before: Timestamp,
+        limit: u32,
+        _cause: Cause,
+    ) -> Result<u64, Error> {
         // On PostgreSQL, an invitation can be used between the subquery and the deletion.
         let recheck = match self.dialect() {
             Dialect::Sqlite => "",

@@ -204,7 +204,7 @@ pub trait Uploads: Sql {
     ) -> Result<Vec<(String, Timestamp)>, Error>;
 
     /// Records that these files were deleted. Their rows still count towards the daily limit.
-    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error>;
+    async fn upload_removed(&self, ids: &[String], cause: Cause) -> Result<(), Error>;
 
     /// Deletes a batch of the rows of deleted files and unused slots that were created before `made_before`, except for these ids.
     async fn upload_delete_old(

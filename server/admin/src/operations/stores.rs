@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
-use eider_storage::Storage;
+use eider_storage::{Cause, Storage};
 use eider_uploads::store;
 use eider_uploads::store::{BlobStore, Files, owner};
 use futures_util::future::try_join_all;
@@ -231,7 +231,7 @@ impl UploadReconcile {
         done.missing += lost.len() as u64;
         if !self.dry_run {
             for ids in lost.chunks(ROWS_PER_STEP) {
-                storage.upload_removed(ids).await?;
+                storage.upload_removed(ids, Cause::Request).await?;
             }
         }
         Ok(())

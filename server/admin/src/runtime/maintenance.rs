@@ -283,7 +283,8 @@ async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Err
 /// Deletes invitations a day after their expiry. A client that has presented its token in time may still be registering.
 async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     let before = now.minus_seconds(86_400);
-    until_done(|| storage.invitation_sweep(before, ROWS_PER_STEP)).await
+    let cause = Cause::Rule("the invitation's expiry");
+    until_done(|| storage.invitation_sweep(before, ROWS_PER_STEP, cause)).await
 }
 
 /// Deletes the stored metrics that are too old for any chart.

@@ -258,7 +258,7 @@ impl Uploads for Postgres {
         rows.iter().map(slot).collect()
     }
 
-    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
+    async fn upload_removed(&self, ids: &[String], _cause: Cause) -> Result<(), Error> {
         let mut pooled = self.begin_upkeep().await?;
         let result = mark_removed(&mut pooled, ids).await;
         pooled.end(result).await

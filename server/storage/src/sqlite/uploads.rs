@@ -191,7 +191,7 @@ impl Uploads for Sqlite {
         .await
     }
 
-    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
+    async fn upload_removed(&self, ids: &[String], _cause: Cause) -> Result<(), Error> {
         let ids = ids.to_vec();
         self.write(move |connection| {
             for id in &ids {

@@ -14,7 +14,7 @@ use eider_base::{clock, retry};
 use eider_config::{Config, ConfigWatch};
 use eider_core::automatic;
 use eider_core::automatic::PaceWatch;
-use eider_storage::{Storage, Timestamp};
+use eider_storage::{Cause, Storage, Timestamp};
 use eider_uploads::store::direct_uploads::Slot;
 use eider_uploads::store::{
     Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, direct_uploads,
@@ -389,7 +389,7 @@ async fn remove_unreported(
             }
         }
         if !removed.is_empty() {
-            storage.upload_removed(&removed).await?;
+            storage.upload_removed(&removed, Cause::Consequence).await?;
         }
         files += removed.len();
         tokio::time::sleep(PAUSE).await;

@@ -1,5 +1,7 @@
 //! The list of erased accounts on either engine.
 
+use eider_storage::Cause;
+
 use super::*;
 
 pub async fn erasures_are_listed_once_and_due_until_finished(bench: &mut Bench) {
@@ -19,8 +21,12 @@ pub async fn an_erasure_forgets_only_its_own_address(bench: &mut Bench) {
     let s = &bench.storage;
     let key = "room_destroyed_by/coven@rooms.example.org";
     s.meta_set(key, b"9 alice@example.org").await.unwrap();
-    s.erasure_forget("ice@example.org").await.unwrap();
+    s.erasure_forget("ice@example.org", Cause::Request)
+        .await
+        .unwrap();
     assert!(s.meta_get(key).await.unwrap().is_some());
-    s.erasure_forget("alice@example.org").await.unwrap();
+    s.erasure_forget("alice@example.org", Cause::Request)
+        .await
+        .unwrap();
     assert_eq!(s.meta_get(key).await, Ok(None));
 }

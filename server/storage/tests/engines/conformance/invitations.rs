@@ -83,13 +83,28 @@ pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
         has_registered: true,
         room: None,
     };
-    assert_eq!(s.invitation_sweep(at_second(99), 9).await.unwrap(), 0);
+    assert_eq!(
+        s.invitation_sweep(at_second(99), 9, Cause::Request)
+            .await
+            .unwrap(),
+        0
+    );
     assert_eq!(s.invitation_pending(9).await.unwrap(), [pending]);
     s.invitation_finish("i").await.unwrap();
     assert_eq!(s.invitation_pending(9).await.unwrap(), []);
     assert!(!register(s, "i", "late").await.unwrap());
-    assert_eq!(s.invitation_sweep(at_second(60), 9).await.unwrap(), 0);
-    assert_eq!(s.invitation_sweep(at_second(61), 9).await.unwrap(), 1);
+    assert_eq!(
+        s.invitation_sweep(at_second(60), 9, Cause::Request)
+            .await
+            .unwrap(),
+        0
+    );
+    assert_eq!(
+        s.invitation_sweep(at_second(61), 9, Cause::Request)
+            .await
+            .unwrap(),
+        1
+    );
 }
 
 pub async fn an_invitation_can_fix_the_name(bench: &mut Bench) {

@@ -111,7 +111,9 @@ pub async fn copies_last_until_expiry_erasure_or_the_end_of_their_report(bench: 
             .await;
         assert_eq!(expired.unwrap(), deleted);
     }
-    s.erasure_forget("writer2@example.org").await.unwrap();
+    s.erasure_forget("writer2@example.org", Cause::Request)
+        .await
+        .unwrap();
     s.report_mark("id2", ReportMark::Closed, at_second(4))
         .await
         .unwrap();

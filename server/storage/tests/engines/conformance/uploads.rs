@@ -81,7 +81,7 @@ pub async fn upload_life(bench: &mut Bench) {
     assert_eq!(s.upload_ended(at_second(49), 9).await.unwrap().len(), 0);
     let ended = s.upload_ended(at_second(50), 9).await.unwrap();
     assert_eq!(ended, ["a3"]);
-    s.upload_removed(&ended).await.unwrap();
+    s.upload_removed(&ended, Cause::Consequence).await.unwrap();
     s.upload_delete_old(at_second(-DAY_SECONDS), &[])
         .await
         .unwrap();
@@ -128,7 +128,9 @@ pub async fn uploads_of_a_day(bench: &mut Bench) {
     let retry_later = Reserved::NotBefore(at_second(DAY_SECONDS));
     assert_eq!(reserve("c", 20).await, retry_later);
     // Removed uploads still count against the daily limit.
-    s.upload_removed(&["a".into()]).await.unwrap();
+    s.upload_removed(&["a".into()], Cause::Request)
+        .await
+        .unwrap();
     s.upload_delete_old(at_second(20 - DAY_SECONDS), &[])
         .await
         .unwrap();
@@ -183,7 +185,7 @@ pub async fn files_go_with_their_account(bench: &mut Bench) {
     // The stored file of a removed account counts as ended at any time.
     let ended = s.upload_ended(Timestamp(0), 9).await.unwrap();
     assert_eq!(ended, ["a"]);
-    s.upload_removed(&ended).await.unwrap();
+    s.upload_removed(&ended, Cause::Consequence).await.unwrap();
     assert_eq!(s.upload_get("a").await.unwrap(), None);
     assert!(s.upload_get("c").await.unwrap().is_some());
 }
