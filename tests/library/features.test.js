@@ -502,6 +502,48 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => invitation(laptop), undefined);
   });
 
+  test("writing to a stranger's group is an answer, also after a restart", async (t) => {
+    const [anna, stranger] = await people(t, server, "anna", "stranger");
+    const group = await stranger.chat.groups.create({ name: "Offer", members: [anna.address] });
+    await stranger.say(group, "buy now");
+    await equals(() => anna.chat.groups.invitations.get()[0].name, "Offer");
+    assert.equal((await anna.say(group, "how much?")).state, "sent");
+    await equals(anna.chat.groups.invitations.get, []);
+
+    await anna.chat.close();
+    const before = joins(anna, group).length;
+    anna.start();
+    await equals(() => joins(anna, group).length, before + 1);
+  });
+
+  test("a stranger's direct invitation does not make a member leave her group", async (t) => {
+    const [bert, stranger] = await people(t, server, "bert", "stranger");
+    const address = await server.addUser("promoted");
+    const group = await bert.chat.groups.create({ name: "Team", members: [] });
+    // A new admin gets no invitation.
+    await bert.chat.groups.setRole(group, address, "admin");
+    await bert.say(group, "hello");
+    const anna = await deviceOf(t, { server, address });
+    const isPresent = async () =>
+      (await bert.chat.groups.members(group)).find((one) => one.address === address).isPresent;
+    await equals(isPresent, true);
+
+    await plainSession(server, stranger.address, (exchange) =>
+      exchange([
+        `<message to='${address}'><x xmlns='jabber:x:conference' jid='${group}'/></message>`,
+        "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+    await equals(() => anna.chat.groups.invitations.get()[0].name, "Team");
+    await joinsBackendGroup(anna);
+    assert.equal(await isPresent(), true);
+
+    await anna.chat.close();
+    const before = joins(anna, group).length;
+    anna.start();
+    await equals(() => joins(anna, group).length, before + 1);
+  });
+
   test("a contact's group is joined unasked, until the user blocks him", async (t) => {
     const [anna, bert] = await people(t, server, "anna", "bert");
     await bert.chat.people.add(anna.address);

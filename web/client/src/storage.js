@@ -18,7 +18,8 @@ import { serial } from './tasks.js';
  * @property {number} [clockOffsetMs] How far the server's clock is ahead.
  *
  * @typedef {{conversation: string, text: string}} Draft
- * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string, isMember?: boolean}} Invitation
+ * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string, isMember?: boolean,
+ *   isDirect?: boolean}} Invitation
  */
 
 /**

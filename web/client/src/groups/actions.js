@@ -84,6 +84,15 @@ export class GroupActions {
         this.invitations = derive(session.storage.invitations, (all) =>
             all.map(({ group, name, from, reason }) => ({ group, name, from, reason })),
         );
+        groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(logUnexpected));
+    }
+
+    /** Writing to a group accepts its invitation, for all devices and later starts. @param {Group} group */
+    async #keepAnswer(group) {
+        const { connection } = this.#session;
+        if (!connection || !group.needsBookmark) return;
+        await this.#bookmark(connection, group, true);
+        this.#markers.markInvitationRead(group.address);
     }
 
     /** @param {{name: string, members?: readonly string[]}} options */

@@ -75,6 +75,16 @@ export class Group {
         return Boolean(this.#facts.isSubscribed);
     }
 
+    /** Whether the conversation list names the user as a member. */
+    get isListed() {
+        return this.#facts.listing === 'member';
+    }
+
+    /** Whether the user has answered by writing, and no bookmark records that yet. */
+    get needsBookmark() {
+        return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
+    }
+
     get isLocal() {
         return domainOf(this.address) === this.#session.services?.rooms;
     }
@@ -111,10 +121,11 @@ export class Group {
 
     /** Joins or leaves if the membership changes. @param {Facts} changes */
     learn(changes) {
-        const { membership, wantsJoin } = this;
+        const { membership, wantsJoin, isListed } = this;
         this.#facts = { ...this.#facts, ...changes };
         if (this.wantsJoin !== wantsJoin) this.update();
         if (this.membership !== membership) this.#groups.changed.emit(this.address);
+        if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
     }
 
     update() {

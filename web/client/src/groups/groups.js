@@ -27,6 +27,8 @@ export class Groups {
     cleared = new Signal();
     /** @type {Signal<string>} */
     membersChanged = new Signal();
+    /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
+    listed = new Signal();
     /** A known group to which an invitation has arrived. @type {Signal<Group>} */
     invited = new Signal();
     /** @type {Map<string, Group>} */
@@ -211,6 +213,11 @@ export class Groups {
         const invitation = stanza && stanza.attrs.type !== 'groupchat' && readInvitation(stanza);
         if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
 
+        // Anybody can send a direct invitation, so it must not hide who has made the user a member.
+        const stored = this.#session.storage.invitations.get();
+        const hasMediated = stored.some((one) => one.group === invitation.group && !one.isDirect);
+        if (invitation.isDirect && hasMediated) return;
+
         const known = this.#groups.get(invitation.group);
         if (known?.isSubscribed || (known?.bookmark && known.wantsJoin)) return known.update();
         if (known?.bookmark) this.outdated.emit(known.address);
@@ -219,7 +226,11 @@ export class Groups {
     }
 }
 
-/** XEP-0045 §7.8.2, XEP-0249 @param {Element} stanza */
+/**
+ * XEP-0045 §7.8.2, XEP-0249
+ * @param {Element} stanza
+ * @returns {import('../storage.js').Invitation | undefined}
+ */
 export function readInvitation(stanza) {
     const sender = bare(stanza.attrs.from ?? '');
     const mediated = stanza.getChild('x', ns.MUC_USER);
@@ -236,5 +247,6 @@ export function readInvitation(stanza) {
         };
     }
     const { jid, reason, password } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
-    return jid ? { group: bare(jid).toLowerCase(), from: sender, reason, password } : undefined;
+    if (!jid) return undefined;
+    return { group: bare(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }

@@ -12,6 +12,7 @@ import { readInvitation } from './groups.js';
 
 /** @import { Parts } from '../chat.js' */
 /** @import { Connection } from '../protocol/connection.js' */
+/** @import { Invitation } from '../storage.js' */
 /** @import { Group } from './group.js' */
 
 /** Besides invitations, the account's archive has only the private messages of a group. */
@@ -20,15 +21,16 @@ const ARCHIVE_ROWS = 20;
 /** @param {Pick<Parts, 'session' | 'groups' | 'contacts'>} parts */
 export function followInviters({ session, groups, contacts }) {
     const trustsAnybody = session.options.autoJoin === 'anybody';
-    /** @type {Map<Group, string>} */
-    const inviters = new Map();
+    /** @type {Map<Group, Invitation | undefined>} */
+    const invitations = new Map();
 
     /** @param {string} address */
     const isBlocked = (address) =>
         contacts.blocked.get().some((one) => one === address || one === domainOf(address));
 
-    /** An invitation by a command or the API names the group itself. @param {Group} group @param {string} inviter */
-    function isTrusted(group, inviter) {
+    /** An invitation by a command or the API names the group itself. @param {Group} group */
+    function isTrusted(group) {
+        const inviter = inviterOf(group, invitations.get(group));
         if (isBlocked(inviter)) return false;
         return (
             inviter === group.address ||
@@ -41,13 +43,11 @@ export function followInviters({ session, groups, contacts }) {
     async function findInviter(connection, group) {
         const archived = await readArchivedInvitation(connection, group.address);
         const stored = session.storage.invitations.get().find((one) => one.group === group.address);
-        // Public groups, imports and the retention of archives leave members without an invitation.
-        const inviter = (archived ?? stored)?.from ?? group.address;
-        inviters.set(group, inviter);
-        group.learn({ isInviterTrusted: isTrusted(group, inviter) });
+        invitations.set(group, archived ?? stored);
+        group.learn({ isInviterTrusted: isTrusted(group) });
 
         // If another device has received the invitation, the user needs it here too.
-        if (archived && !stored && group.membership === 'invited' && !isBlocked(inviter))
+        if (archived && !stored && group.membership === 'invited' && !isBlocked(archived.from))
             await groups.addInvitation(archived);
     }
 
@@ -56,16 +56,26 @@ export function followInviters({ session, groups, contacts }) {
         if (trustsAnybody)
             return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
 
-        for (const [group, inviter] of inviters)
-            group.learn({ isInviterTrusted: isTrusted(group, inviter) });
-        const unknown = unanswered.filter((group) => !inviters.has(group));
+        for (const group of invitations.keys()) group.learn({ isInviterTrusted: isTrusted(group) });
+        const unknown = unanswered.filter((group) => !invitations.has(group));
         await Promise.all(unknown.map((group) => findInviter(connection, group)));
     });
-    groups.invited.on((group) => inviters.delete(group));
-    for (const { on } of [session.online, groups.changed, contacts.renamed])
+    groups.invited.on((group) => invitations.delete(group));
+    for (const { on } of [session.online, groups.changed, groups.listed, contacts.renamed])
         on(() => job.schedule());
     for (const { subscribe } of [session.storage.invitations, contacts.blocked])
         subscribe(() => job.schedule());
+}
+
+/**
+ * Public groups, imports and the retention of archives leave members without an invitation. Anybody can send a direct one, so it
+ * does not say who has made the user a member.
+ * @param {Group} group
+ * @param {Invitation} [invitation]
+ */
+function inviterOf(group, invitation) {
+    if (!invitation || (invitation.isDirect && group.isListed)) return group.address;
+    return invitation.from;
 }
 
 /** The newest invitation that the group itself has sent to the account. @param {Connection} connection @param {string} group */
