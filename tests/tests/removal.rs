@@ -5,6 +5,8 @@ use eider_tests::harness::{Kind, Server};
 use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::run::PASSWORD;
 
+use crate::commands::run;
+
 const WORD: &str = "unmistakable";
 
 #[tokio::test]
@@ -31,5 +33,27 @@ async fn removed_text_is_not_readable_in_the_database_file() -> Result<()> {
     let remove = ["user", "remove", "anna@localhost"].map(str::to_owned);
     server.command(&remove, "").await?;
     assert!(!is_readable()?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_rooms_of_a_removed_owner_are_audited_and_reported() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let names = ["anna", "bert"].map(str::to_owned);
+    server.add_accounts(&names, PASSWORD).await?;
+    for command in [
+        "room create own@conference.localhost membersonly=1 --owner anna@localhost",
+        "room create class@conference.localhost membersonly=1 --owner anna@localhost --member bert@localhost",
+        "user remove anna@localhost",
+    ] {
+        run(&server, command, "").await?;
+    }
+
+    let audit = run(&server, "audit", "").await?;
+    for operation in ["leftovers-deleted", "room-succession"] {
+        assert!(audit.contains(operation), "{audit}");
+    }
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    assert!(findings.iter().any(|one| one["id"] == "room-ownerless"));
     Ok(())
 }

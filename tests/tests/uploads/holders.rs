@@ -58,6 +58,7 @@ async fn check_copy(original: &Server, copy: &Server, bucket: &Bucket) -> Result
 
     run(copy, "storage adopt", "").await?;
     until("the erasure is completed", async || Ok(!file.exists())).await?;
+    ensure!(run(copy, "audit", "").await?.contains("uploads-claimed"));
     refused(original, "upload prune --unknown", "another location").await
 }
 

@@ -4,9 +4,11 @@ use eider_config::Config;
 use eider_storage::{Cause, Error, HookEvent, PubsubRelation, RoomRecord, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::changes::AccountChanges;
 use super::succession;
+use crate::automatic;
 use crate::hooks::room_members;
 
 /// The maximum number of batches of a destroyed room's archive that are deleted here. Background maintenance deletes the rest.
@@ -26,11 +28,13 @@ pub(super) async fn delete(
     for host in &config.hosts {
         let service = host.rooms_domain();
         let rooms = storage.room_list_sole(&service, account).await?;
+        let (mut destroyed, mut nodes) = (0_u32, 0);
         for room in rooms.iter().filter(|room| is_members_only(room)) {
             let Ok(room) = BareJid::parse(&format!("{}@{service}", room.name)) else {
                 continue;
             };
             changes.end_room(config, &room, None, None).await?;
+            destroyed += 1;
             tracing::info!(%room, account, "room destroyed because its last member's account was removed");
             for _ in 0..SWEEP_STEPS {
                 if storage.sweep(Timestamp::default()).await? == 0 {
@@ -39,7 +43,11 @@ pub(super) async fn delete(
             }
         }
         if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
-            delete_nodes(storage, &service, account).await?;
+            nodes = delete_nodes(storage, &service, account).await?;
+        }
+        if destroyed + nodes > 0 {
+            let details = json!({ "cause": "their last user's account is removed", "rooms": destroyed, "nodes": nodes });
+            automatic::record(storage, Some(&host.name), "leftovers-deleted", details).await;
         }
     }
     succession::hand_over(changes, storage, config, account).await?;
@@ -55,18 +63,20 @@ fn is_members_only(room: &RoomRecord) -> bool {
     serde_json::from_slice::<Stored>(&room.settings.config).is_ok_and(|room| room.members_only)
 }
 
-/// Deletes the nodes of which the account is the last owner or publisher, unless they hold other people's posts.
+/// Deletes the nodes of which the account is the last owner or publisher, unless they hold other people's posts. Returns
+/// their number.
 async fn delete_nodes(
     storage: &dyn Storage,
     service: &BareJid,
     account: &str,
-) -> Result<(), Error> {
+) -> Result<u32, Error> {
     let publishes =
         |one: &&PubsubRelation| matches!(&*one.state, "owner" | "publisher" | "publish-only");
     let domain = service.as_str();
     let own = storage
         .pubsub_affiliations(domain, None, Some(account))
         .await?;
+    let mut deleted = 0;
     for name in own.iter().filter(publishes).map(|one| one.node.as_str()) {
         let all = storage
             .pubsub_affiliations(domain, Some(name), None)
@@ -94,6 +104,7 @@ async fn delete_nodes(
             )
             .await?;
         tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
+        deleted += 1;
     }
-    Ok(())
+    Ok(deleted)
 }

@@ -166,6 +166,7 @@ impl State {
         if let Some(permit) = &permit {
             self.remove_and_record(storage, permit, now).await;
             let removed = self.remove_invalid_arrivals(permit).await;
+            self.unrecorded += removed.as_ref().copied().unwrap_or(0);
             log_result("deleting direct uploads without a valid slot", removed);
         }
         // No slot is deleted without `now`, so more passes would only look up the same ones.
@@ -215,8 +216,11 @@ impl State {
     async fn permit<'a>(&mut self, storage: &dyn Storage, files: &'a Files) -> Option<Permit<'a>> {
         match files.hold(storage, &mut self.claim).await {
             Ok(permit) => {
-                if self.is_held.lock().replace(true) == Some(false) {
+                let was_held = self.is_held.lock().replace(true);
+                if was_held == Some(false) {
                     tracing::info!("this database now holds the upload store");
+                    let details = json!({ "cause": "an adoption, or the end of another claim" });
+                    automatic::record(storage, None, "uploads-claimed", details).await;
                 }
                 Some(permit)
             }
