@@ -45,11 +45,7 @@ async fn lose_volume(site: &Site<'_>, directory: &str) -> Result<()> {
     site.pass_hours(48).await?;
     // It may refuse to run.
     let _ = site.nightly_backup();
-    site.shell(
-        "for night in $(ls -r backups/replaced); do
-             [ ! -d backups/replaced/$night/data ] || cp --archive backups/replaced/$night/data/. backups/data
-         done",
-    )?;
+    site.put_back_replaced()?;
     site.restore(&backup)
 }
 

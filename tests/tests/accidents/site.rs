@@ -31,7 +31,7 @@ pub enum Store {
 pub struct Site<'a> {
     pub server: Server,
     pub bucket: Option<Bucket>,
-    slapd: Slapd,
+    pub slapd: Slapd,
     postgres: Option<&'a Postgres>,
     /// What all servers of this site share.
     options: Vec<String>,
@@ -245,6 +245,17 @@ impl<'a> Site<'a> {
         self.shell(&from_manual("--keep 14 database")?)?;
         let first = self.shell("ls -d $PWD/backups/database/* | head -n 1")?;
         Ok(first.trim().to_owned())
+    }
+
+    /// Puts back the files that the last nightly script has replaced, if it got that far, with the manual's command.
+    pub fn put_back_replaced(&self) -> Result<()> {
+        let listed = self.shell("ls backups/replaced | tail -n 1")?;
+        let night = listed.trim();
+        let replaced = self.server.directory.join("backups/replaced").join(night);
+        if replaced.join("data").exists() {
+            self.shell(&from_manual("replaced/NIGHT")?.replace("NIGHT", night))?;
+        }
+        Ok(())
     }
 
     /// Restores the data directory and the database with the manual's commands.
