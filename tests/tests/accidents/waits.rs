@@ -71,6 +71,21 @@ async fn a_clock_is_followed_after_72_hours_despite_a_restart() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_expired_user_keeps_her_devices_at_first() -> Result<()> {
+    let site = Site::start(None, Store::DataDirectory)?;
+    let filled = data::fill(&site).await?;
+    site.slapd.set("anna", "shadowExpire", Some("1"))?;
+    until_audited(&site, "accounts-rechecked").await?;
+    site.pass_hours(48).await?;
+    ensure!(!data::has_device(&site, &filled).await?);
+
+    site.slapd.set("anna", "shadowExpire", None)?;
+    log_in(&site.server, "anna").await?;
+    ensure!(data::has_device(&site, &filled).await?);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_absent_user_loses_her_devices_after_seven_days() -> Result<()> {
     let site = Site::start(None, Store::DataDirectory)?;
     let filled = data::fill(&site).await?;

@@ -330,6 +330,7 @@ pub fn run(
 mod tests {
     use eider_core::automatic::AUDIT_DAYS;
 
+    use super::super::tests::with_an_account;
     use super::*;
 
     const HOUR: Duration = Duration::from_secs(3_600);
@@ -367,6 +368,34 @@ mod tests {
             (limits(&record), record.hours_left()),
             ([Some(365), Some(10)], 0)
         );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_keeper_continues_a_wait() {
+        let (mut config, storage, _) = with_an_account("eider-pace").await;
+        let new_keeper = || Pacer {
+            storage: storage.clone(),
+            monitor: ClockMonitor::new(clock::timestamp(), Instant::now()),
+            saved_at: Instant::now(),
+        };
+        let mut first = new_keeper();
+        first.advance(&config).await.unwrap();
+        config.admin.audit_days = 7;
+        first.advance(&config).await.unwrap();
+        first.saved_at -= 71 * HOUR;
+        first.advance(&config).await.unwrap();
+
+        let mut second = new_keeper();
+        let (record, pace) = second.advance(&config).await.unwrap().unwrap();
+        assert_eq!(
+            (record.hours_left(), pace.limit(AUDIT_DAYS)),
+            (1, Some(365))
+        );
+        second.saved_at -= HOUR;
+        let (record, pace) = second.advance(&config).await.unwrap().unwrap();
+        assert_eq!((record.hours_left(), pace.limit(AUDIT_DAYS)), (0, Some(7)));
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
     }
 
     #[test]
