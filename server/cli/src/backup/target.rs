@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use eider_admin::protocol::{Failure, FailureKind};
+use eider_admin::protocol::Failure;
 use eider_storage::BackupFile;
 
 use super::{Backup, Summary, cannot_write, write, write_database};
