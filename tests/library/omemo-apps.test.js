@@ -166,6 +166,22 @@ test("the server's database, uploads, pushes and log have none of those texts", 
   assert.equal(keys.length, 2);
   assert.deepEqual(having(new RegExp(["Secret( |%20)", "type=.mention", ...keys].join("|"))), []);
 
+  const messageKeys = Object.values(
+    JSON.parse(await (await anna.omemo.exportHistory()).text()).keys,
+  );
+  const forms = messageKeys.flatMap(({ key }) =>
+    ["latin1", "base64", "hex"].map((encoding) =>
+      Buffer.from(key, "base64").subarray(0, 15).toString(encoding),
+    ),
+  );
+  assert.ok(forms.length > 0);
+  assert.deepEqual(
+    places
+      .filter(([, content]) => forms.some((form) => content.includes(form)))
+      .map(([name]) => name),
+    [],
+  );
+
   carla.start();
   await equals(() => carla.texts(anna), ["Secret push"]);
 });

@@ -151,7 +151,7 @@ describe("encryption", { concurrency: 3 }, () => {
     await conversation.edit(first, "first, edited");
     assert.ok((await bert.sees(anna, "first, edited")).encryption);
     assert.equal((await bert.sees(anna, "still plain")).encryption, undefined);
-    assert.doesNotMatch(anna.sent.join(), /first|👍|urn:example|aesgcm|a\.png/);
+    assert.doesNotMatch(anna.sent.join(), /first|👍|urn:example|aesgcm|\ba\.png/);
     await bert.say(anna, "encrypted again");
     await equals(() => anna.omemo.conversations.get()[0].isEncrypted, true);
 

@@ -2,6 +2,8 @@
 // One session serves a person's chat and groups, and can skip only so many messages. The archives are therefore merged by time.
 
 import { Signal } from '../src/live.js';
+import * as ns from '../src/protocol/ns.js';
+import { xml } from '../vendor/xmpp.js';
 
 /** @import { Archive, RawRow } from '../src/messages/archive.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
@@ -16,6 +18,7 @@ import { Signal } from '../src/live.js';
  * @property {RawRow[]} rows
  * @property {boolean} isComplete
  * @property {unknown} [error]
+ * @property {boolean} [hasFault] A row could not be handled, so the next connection reads it again.
  */
 
 const PAGE_ROWS = 250;
@@ -69,10 +72,10 @@ export class CatchUp {
 
     /** @param {Connection} connection @param {string[]} addresses */
     async #readAll(connection, addresses) {
-        const { vault, groups, tools, session } = this.#base;
-        const keys = await vault.keys.load();
-        if (!keys) return undefined;
-        const positions = new Map(await vault.positions.load());
+        const { vault, groups, tools, session, picomemo } = this.#base;
+        const keys = await vault.keys.load().catch(() => null);
+        if (!keys || !picomemo.isLoaded) return undefined;
+        const positions = new Map(await vault.positions.load().catch(() => []));
         /** @type {Cursor[]} */
         const cursors = [undefined, ...addresses].map((address) => {
             const name = address ?? session.account;
@@ -82,7 +85,7 @@ export class CatchUp {
         });
 
         for (;;) {
-            await Promise.all(cursors.map((cursor) => this.#fill(cursor)));
+            await Promise.all(cursors.map((cursor) => this.#fill(connection, cursor)));
             if (connection.error) throw connection.error;
             const waiting = cursors.filter(({ rows }) => rows.length > 0);
             if (waiting.length === 0) break;
@@ -91,22 +94,43 @@ export class CatchUp {
                 nextTime(other) < nextTime(oldest) ? other : oldest,
             );
             const time = Math.min(nextTime(cursor), session.clock.now());
-            await this.#handle(/** @type {RawRow} */ (cursor.rows.shift()));
+            await this.#handle(/** @type {RawRow} */ (cursor.rows.shift())).catch((error) => {
+                if (error instanceof tools.ChatError) throw error;
+                tools.logUnexpected(error);
+                cursor.hasFault = true;
+            });
             cursor.time = Math.max(cursor.time, time);
-            if (cursor.rows.length === 0 && cursor.time !== positions.get(cursor.name))
-                await this.#save(cursor);
+            const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name);
+            if (cursor.rows.length === 0 && hasMoved)
+                await this.#save(cursor).catch(tools.skipFailure(connection));
         }
 
         const error = cursors.find((cursor) => cursor.error)?.error;
-        if (!error) this.completed.emit();
+        if (!error && !cursors.some(({ hasFault }) => hasFault)) this.completed.emit();
         return error;
     }
 
-    /** @param {Cursor} cursor */
-    async #fill(cursor) {
+    /** A silent server must not hold up the other archives. @param {Connection} connection @param {string} address */
+    async #assertReachable(connection, address) {
+        const { groups, remoteServers, tools } = this.#base;
+        if (groups.find(address)?.isLocal !== false) return;
+        const ping = connection
+            .request('get', xml('ping', { xmlns: ns.PING }), address)
+            .catch(tools.ignoreRefusal);
+        if (!(await remoteServers.ask(connection, address, ping, { isRefresh: false })))
+            throw new tools.ChatError(
+                'remote-server-timeout',
+                "The group's server does not answer.",
+                true,
+            );
+    }
+
+    /** @param {Connection} connection @param {Cursor} cursor */
+    async #fill(connection, cursor) {
         const { archive, since, after, rows, isComplete } = cursor;
         if (rows.length > 0 || isComplete) return;
         try {
+            if (!after) await this.#assertReachable(connection, cursor.name);
             const page = await archive
                 .rawPage({ since, after, max: PAGE_ROWS })
                 .catch(this.#base.tools.ignoreRefusal);

@@ -1,18 +1,24 @@
 // Builds OMEMO's parts for one client, and the hooks by which the library calls them.
 
+import { Value } from '../src/live.js';
 import { utf8 } from '../src/platform.js';
 import { OWN_FEATURES } from '../src/protocol/discovery.js';
 import { toBase64 } from './bytes.js';
 import { Conversations } from './conversations.js';
 import { DEVICE_LIST, Directory } from './directory.js';
+import { EmptyMessages } from './empty-messages.js';
 import { decryptFile, encryptFile } from './files.js';
+import { History } from './history.js';
 import { OwnDevice } from './own-device.js';
 import { People } from './people.js';
 import { Picomemo } from './picomemo.js';
 import { Receiver } from './receiver.js';
+import { RemoteServers } from './remote-servers.js';
 import { Sender } from './sender.js';
+import { Usage } from './usage.js';
 import { openVault } from './vault.js';
 
+/** @import { Reason } from '../api.js' */
 /** @import { Parts } from '../src/chat.js' */
 /** @import { Cipher, Tools } from '../src/cipher.js' */
 
@@ -22,10 +28,13 @@ import { openVault } from './vault.js';
  * @property {Picomemo} picomemo
  * @property {import('./vault.js').Vault} vault
  * @property {Directory} directory
+ * @property {RemoteServers} remoteServers
  * @property {boolean} isOff
+ * @property {(error: unknown) => void} report Tells the app why this device cannot encrypt, or with nothing that it can again.
+ * @property {() => void} assertLoaded
  *
- * @typedef {Pick<Parts, 'session' | 'groups' | 'entries'> & Resources} Base
- * @typedef {{people: People, own: OwnDevice, conversations: Conversations}} Shared
+ * @typedef {Pick<Parts, 'session' | 'groups' | 'entries' | 'contacts'> & Resources} Base
+ * @typedef {{people: People, own: OwnDevice, conversations: Conversations, history: History}} Shared
  */
 
 /** The library's features and the interest in device lists, with their hash (XEP-0115 §5.1). */
@@ -38,8 +47,13 @@ async function features() {
     return { names, hash: toBase64(new Uint8Array(hash)) };
 }
 
-/** @param {Parts} parts @param {Tools} tools @param {boolean} isOff */
-export async function assemble({ session, groups, entries }, tools, isOff) {
+/**
+ * @param {Parts} parts
+ * @param {Tools} tools
+ * @param {boolean} isOff
+ * @returns {Promise<Base & {problem: Value<Reason | undefined>}>}
+ */
+async function openBase({ session, groups, entries, contacts }, tools, isOff) {
     if (!globalThis.WebAssembly || !crypto.subtle) {
         throw new tools.ChatError(
             'unsupported',
@@ -53,32 +67,81 @@ export async function assemble({ session, groups, entries }, tools, isOff) {
             'With encryption, a store that has `share` needs `lock`.',
         );
 
-    const [picomemo, vault] = await Promise.all([Picomemo.load(), openVault(session, tools)]);
-    const base = {
-        session,
-        groups,
-        entries,
+    const problem = new Value(/** @type {Reason | undefined} */ (undefined));
+    /** @param {unknown} error */
+    const report = (error) =>
+        problem.set(
+            error
+                ? { code: 'cannot-encrypt', message: `Encryption has failed. ${error}` }
+                : undefined,
+        );
+    /** @type {unknown} */
+    let loadError;
+    /** @param {unknown} error */
+    function onFailure(error) {
+        loadError = error;
+        report(error);
+    }
+    function assertLoaded() {
+        if (loadError) throw new tools.ChatError('cannot-encrypt', `${loadError}`);
+    }
+    // Without the ratchet, stored keys still decrypt their messages, and encrypted conversations still refuse plain text.
+    const [picomemo, vault] = await Promise.all([
+        Picomemo.load().catch((error) => {
+            onFailure(error);
+            return new Picomemo();
+        }),
+        openVault(session, tools, onFailure),
+    ]);
+    const resources = {
         tools,
         picomemo,
         vault,
         directory: new Directory(tools),
+        remoteServers: new RemoteServers(),
         isOff,
+        report,
+        assertLoaded,
     };
+    return { session, groups, entries, contacts, problem, ...resources };
+}
+
+/** Shows messages again after an import, also in the other tabs. @param {Parts} parts @param {Base} base */
+function followRevisions({ feed, entries }, { vault }) {
+    vault.revision.subscribe((revision) => {
+        if (revision === 0) return;
+        feed.keysChanged.emit();
+        for (const [address, { latest }] of entries.all ?? [])
+            if (latest?.kind === 'message' && latest.content.encryption) entries.refresh(address);
+    });
+}
+
+/** @param {Parts} parts @param {Tools} tools @param {boolean} isOff */
+export async function assemble(parts, tools, isOff) {
+    const base = await openBase(parts, tools, isOff);
     const shared = {
         people: new People(base),
         own: new OwnDevice(base),
         conversations: new Conversations(base),
+        history: new History(base),
     };
     const { own, conversations } = shared;
-    await own.open();
+    await own.open().catch(base.report);
     const receiver = new Receiver(base, shared);
-    const sender = new Sender(base, shared, receiver);
-    receiver.catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
+    const sender = new Sender(base, shared);
+    const emptyMessages = new EmptyMessages(base, shared, receiver);
+    const { catchUp } = receiver;
+    const usage = new Usage(base, shared, emptyMessages, catchUp);
+    catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
+    followRevisions(parts, base);
 
     /** @type {Cipher} */
     const cipher = {
         features: await features(),
         isEncrypted: (address) => conversations.isEncrypted(address),
+        wasEncrypted: async (connection, address) =>
+            Boolean(conversations.get(address)) ||
+            conversations.isEncryptedByNow(connection, address),
         decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
         encrypt: (connection, entry, isGroup) => sender.encrypt(connection, entry, isGroup),
         encryptFile: async (connection, entry, file) =>
@@ -90,7 +153,7 @@ export async function assemble({ session, groups, entries }, tools, isOff) {
                 throw new tools.ChatError('upload-failed', 'The file cannot be decrypted.');
             }),
         withdraw: () => own.withdraw(),
-        clear: vault.clear,
+        clear: base.vault.clear,
     };
-    return { ...base, ...shared, sender, cipher };
+    return { ...base, ...shared, sender, emptyMessages, catchUp, usage, cipher };
 }

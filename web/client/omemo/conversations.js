@@ -48,7 +48,8 @@ export class Conversations {
     async isEncryptedByNow(connection, address) {
         const { tools, groups, vault, isOff } = this.#base;
         if (isOff) return false;
-        await vault.conversations.load();
+        // Without the store, the archive alone decides.
+        await vault.conversations.load().catch(tools.logUnexpected);
         if (this.isEncrypted(address) || this.#searched.get(address) === connection)
             return this.isEncrypted(address);
 
@@ -91,18 +92,18 @@ export class Conversations {
 
     /** @param {string} address @param {(known: StoredConversation) => Partial<StoredConversation>} changes */
     async change(address, changes) {
-        const { session, vault } = this.#base;
-        session.assertRunning();
-        await vault.conversations.update((all) => {
+        const { vault } = this.#base;
+        /** @param {StoredConversation[]} all */
+        function apply(all) {
             const known = all.find((one) => one.address === address) ?? {
                 address,
                 isEncrypted: false,
                 leftOut: [],
             };
-            return [...all.filter((one) => one !== known), { ...known, ...changes(known) }].slice(
-                -CONVERSATIONS_MAX,
-            );
-        });
+            const others = all.filter((one) => one !== known);
+            return [...others, { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
+        }
+        await vault.unlessCleared(() => vault.conversations.update(apply));
     }
 
     /** @param {Group} group */

@@ -86,6 +86,18 @@ export class Directory {
         return this.#publish(connection, bundleNode(id), writeBundle(bundle));
     }
 
+    /**
+     * The list changes last, because its event makes a device that is in use publish both again.
+     * @param {Connection} connection
+     * @param {number[]} ids
+     */
+    async removeDevices(connection, ids) {
+        for (const id of ids) await this.deleteBundle(connection, id);
+        const listed = await this.devices(connection, connection.account);
+        const others = listed.filter((id) => !ids.includes(id));
+        if (others.length < listed.length) await this.setDevices(connection, others);
+    }
+
     /** @param {Connection} connection @param {number} id */
     async deleteBundle(connection, id) {
         await connection

@@ -89,6 +89,9 @@ export async function gcm(action, key, iv, input) {
     return new Uint8Array(await crypto.subtle[action]({ name: 'AES-GCM', iv }, imported, input));
 }
 
+/** What an empty message transports. With a tag, Dino would decrypt an empty text, and show it. */
+export const emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTES) });
+
 /** The tag travels with the key. @param {string} text */
 export async function encryptText(text) {
     const key = randomBytes(KEY_BYTES);
@@ -104,7 +107,7 @@ export async function encryptText(text) {
 /**
  * Nothing if it is damaged. Old apps have a 16-byte IV, and the tag in the payload.
  * @param {Bytes} key
- * @param {Envelope} envelope
+ * @param {Pick<Envelope, 'iv' | 'payload'>} envelope
  */
 export function decryptText(key, { iv, payload = new Uint8Array() }) {
     return gcm(

@@ -6,6 +6,7 @@ import { assemble } from './cipher.js';
 import { OMEMO } from './envelope.js';
 import { download } from './files.js';
 import { choose, describeDevice, deviceOf } from './trust.js';
+import { readUsage } from './usage.js';
 
 /** @import * as api from '../omemo.js' */
 /** @typedef {Awaited<ReturnType<typeof assemble>>} Assembled */
@@ -23,6 +24,8 @@ class Omemo {
     device = new Value(/** @type {ReturnType<api.Omemo['device']['get']>} */ (undefined));
     conversations = new Value(/** @type {api.EncryptedConversation[]} */ ([]));
     notices = new Value(/** @type {api.DeviceNotice[]} */ ([]));
+    problem = new Value(/** @type {ReturnType<api.Omemo['problem']['get']>} */ (undefined));
+    incomingHistory = new Value(/** @type {api.HistoryTransfer | undefined} */ (undefined));
     #isOff;
     #isAttached = false;
     /** @type {(parts: Promise<Assembled>) => void} */
@@ -41,9 +44,11 @@ class Omemo {
             throw new tools.ChatError('invalid', 'Each client needs its own omemo().');
         this.#isAttached = true;
         this.#provide(assemble(parts, tools, this.#isOff));
-        const { own, vault, cipher } = await this.#parts;
+        const { own, vault, cipher, problem, history } = await this.#parts;
         const publish = () => {
             this.device.set(own.published.get());
+            this.problem.set(problem.get());
+            this.incomingHistory.set(history.incoming.get());
             this.notices.set(vault.notices.get());
             this.conversations.set(
                 vault.conversations.get().map(({ address, leftOut }) => ({
@@ -53,7 +58,13 @@ class Omemo {
                 })),
             );
         };
-        for (const { subscribe } of [own.published, vault.notices, vault.conversations])
+        for (const { subscribe } of [
+            own.published,
+            vault.notices,
+            vault.conversations,
+            problem,
+            history.incoming,
+        ])
             subscribe(publish);
         publish();
         return cipher;
@@ -74,6 +85,11 @@ class Omemo {
 
     /** @param {string} conversation */
     async withoutKeys(conversation) {
+        return (await this.missingKeys(conversation)).map(({ address }) => address);
+    }
+
+    /** @param {string} conversation */
+    async missingKeys(conversation) {
         const { sender, session } = await this.#parts;
         return sender.withoutKeys(await session.connected(), normalise(conversation));
     }
@@ -98,10 +114,48 @@ class Omemo {
         const others = person.devices.filter(
             (device) => published.listed.includes(device.id) || !device.published,
         );
-        const self = address === session.account && own.published.get();
-        /** @type {api.Device[]} */
-        const first = self ? [{ ...self, trust: 'verified', isThisDevice: true }] : [];
-        return [...first, ...others.map(describeDevice)];
+        if (address !== session.account) return others.map(describeDevice);
+
+        const records = await readUsage(connection);
+        const described = others.map((device) => {
+            const { name, used = 0 } = records.get(device.id) ?? {};
+            const lastUsed = Math.max(used, device.heardAt ?? 0) || undefined;
+            return {
+                ...describeDevice(device),
+                name: name ?? device.app,
+                lastUsed,
+                takesHistory: Boolean(name),
+            };
+        });
+        const self = own.published.get();
+        if (!self) return described;
+        const usage = { name: records.get(self.id)?.name, lastUsed: session.clock.now() };
+        return [
+            { ...self, ...usage, trust: /** @type {const} */ ('verified'), isThisDevice: true },
+            ...described,
+        ];
+    }
+
+    /** @type {api.Omemo['sendHistory']} */
+    async sendHistory(device) {
+        const { session, history, emptyMessages, catchUp } = await this.#parts;
+        const connection = await session.connected();
+        await catchUp.attempted(connection);
+        await history.send(connection, emptyMessages, device);
+    }
+
+    async exportHistory() {
+        const { session, history, catchUp, tools } = await this.#parts;
+        if (session.connection)
+            await catchUp.attempted(session.connection).catch(tools.logUnexpected);
+        return history.export();
+    }
+
+    /** @param {Blob} file */
+    async importHistory(file) {
+        const { session, history, own, vault } = await this.#parts;
+        if (!vault.keys.get()) await own.ready(await session.connected());
+        return history.import(file);
     }
 
     /** @type {api.Omemo['setTrust']} */
@@ -131,16 +185,18 @@ class Omemo {
         await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
     }
 
-    /** @param {string} url @param {{signal?: AbortSignal}} options */
-    async download(url, { signal } = {}) {
+    /** @param {string} url @param {api.DownloadOptions} options */
+    async download(url, { signal, onProgress } = {}) {
         const { session, tools } = await this.#parts;
-        return download(url, { rewrite: session.options.rewriteUploadUrl, signal }).catch(
-            (error) => {
-                throw new tools.ChatError(
-                    'download-failed',
-                    `The file cannot be downloaded or decrypted. ${error.message}`,
-                );
-            },
-        );
+        return download(url, {
+            rewrite: session.options.rewriteUploadUrl,
+            signal,
+            onProgress,
+        }).catch((error) => {
+            throw new tools.ChatError(
+                'download-failed',
+                `The file cannot be downloaded or decrypted. ${error.message}`,
+            );
+        });
     }
 }

@@ -1,12 +1,15 @@
 // Creates this device's keys, and keeps them on the server until it withdraws them.
 
-import { Value } from '../src/live.js';
+import { isEqual, Value } from '../src/live.js';
 import { eventOf } from '../src/protocol/items.js';
 import { serial } from '../src/tasks.js';
 import { randomBelow, toBase64 } from './bytes.js';
 import { DEVICE_LIST, writeBundle } from './directory.js';
+import { withClaim } from './exchanges.js';
+import { LISTED_MAX } from './people.js';
 import { bundleOf } from './picomemo.js';
 import { fingerprintOf } from './trust.js';
+import { deleteUsage } from './usage.js';
 
 /** @import { Connection } from '../src/protocol/connection.js' */
 /** @import { OwnKeys } from './vault.js' */
@@ -20,6 +23,8 @@ const USED_PRE_KEYS_MAX = 500;
 /** Changes within this time share a publication. */
 const BURST_MS = 200;
 const IDS_PER_LOGIN = 256;
+/** With more devices in use than a list may have, they would otherwise overtake each other without end. */
+const MOVE_INTERVAL_MS = 60_000;
 
 /**
  * The device ids that belong to a login. The server removes them when it revokes that login, whose id ends the resource.
@@ -43,15 +48,24 @@ export class OwnDevice {
     #checkedOn;
     /** Keys that another tab's logout has deleted must not be replaced. */
     #hasHadKeys = false;
+    #movedAt = -Infinity;
 
     /** @param {import('./cipher.js').Base} base */
     constructor(base) {
         const { session, tools, isOff } = base;
         this.#base = base;
         this.#job = new tools.Job(session, async (connection) => {
-            await (isOff
-                ? this.#withdraw(connection)
-                : this.#inTurn(() => this.#publish(connection)));
+            try {
+                await (isOff
+                    ? this.#withdraw(connection)
+                    : this.#inTurn(() => this.#publish(connection)));
+            } catch (error) {
+                const isExpected =
+                    connection.error || session.isLoggingOut || base.vault.keys.get()?.isWithdrawn;
+                const isTemporary = error instanceof tools.ChatError && error.isTemporary;
+                if (!isExpected && !isTemporary) base.report(error);
+                throw error;
+            }
         });
         session.online.on(() => this.#job.schedule());
         // Another device can overwrite the list with an older one.
@@ -78,17 +92,40 @@ export class OwnDevice {
         );
     }
 
-    /** Needs the lock. Takes a prekey out of the bundle. @param {OwnKeys} keys @param {number} id */
-    async retirePreKey(keys, id) {
+    /**
+     * Needs the lock. Takes a prekey out of the bundle, and records who has used it.
+     * @param {OwnKeys} keys
+     * @param {number} id
+     * @param {import('./exchanges.js').Claim} claim
+     */
+    async retirePreKey(keys, id, claim) {
         const { picomemo, vault, session } = this.#base;
         const replaced = picomemo.replacePreKey(keys.store, id);
-        if (!replaced) return;
-        const usedPreKeys = [
-            ...keys.usedPreKeys,
-            { id, pair: replaced.pair, time: session.clock.now() },
-        ].slice(-USED_PRE_KEYS_MAX);
-        await vault.keys.update(() => ({ ...keys, store: replaced.store, usedPreKeys }));
-        this.#job.schedule(BURST_MS);
+        /** @type {OwnKeys['usedPreKeys']} */
+        const added = replaced ? [{ id, pair: replaced.pair, time: session.clock.now() }] : [];
+        const usedPreKeys = [...keys.usedPreKeys, ...added]
+            .map((used) =>
+                used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used,
+            )
+            .slice(-USED_PRE_KEYS_MAX);
+        if (isEqual(usedPreKeys, keys.usedPreKeys)) return;
+        await vault.keys.update(() => ({
+            ...keys,
+            store: replaced?.store ?? keys.store,
+            usedPreKeys,
+        }));
+        if (replaced) this.#job.schedule(BURST_MS);
+    }
+
+    /**
+     * The archive has a message from this device that its store does not know, so the store is a backup. Others would take the
+     * next messages of its sessions for duplicates.
+     * @param {number} time The message's.
+     */
+    async noteRestore(time) {
+        const { vault, session } = this.#base;
+        const { createdAt = Infinity, restoredAt = createdAt } = vault.keys.get() ?? {};
+        if (time > restoredAt) await this.#change(() => ({ restoredAt: session.clock.now() }));
     }
 
     /** Only for a time at which no archive has a message that this device has not seen. */
@@ -100,7 +137,8 @@ export class OwnDevice {
         /** @param {{time: number}} preKey */
         const isRecent = ({ time }) => now - time < USED_PRE_KEY_MS;
         const known = vault.keys.get();
-        if (!known || (!isDue(known) && known.usedPreKeys.every(isRecent))) return;
+        if (!known || !picomemo.isLoaded || (!isDue(known) && known.usedPreKeys.every(isRecent)))
+            return;
 
         await this.#change((keys) => ({
             usedPreKeys: keys.usedPreKeys.filter(isRecent),
@@ -125,12 +163,10 @@ export class OwnDevice {
 
     /** @param {Connection} connection @param {number} id */
     async #remove(connection, id) {
-        const { directory, session } = this.#base;
+        const { directory, tools } = this.#base;
         this.published.set(undefined);
-        const listed = await directory.devices(connection, session.account);
-        const others = listed.filter((one) => one !== id);
-        if (others.length < listed.length) await directory.setDevices(connection, others);
-        await directory.deleteBundle(connection, id);
+        await directory.removeDevices(connection, [id]);
+        await deleteUsage(connection, id).catch(tools.ignoreRefusal);
     }
 
     /** @param {(keys: OwnKeys) => Partial<OwnKeys>} changes */
@@ -142,6 +178,7 @@ export class OwnDevice {
     /** @param {Connection} connection */
     async #publish(connection) {
         const { directory, session, vault, tools, isOff } = this.#base;
+        this.#base.assertLoaded();
         const mayCreate = !this.#hasHadKeys && !session.isLoggingOut && !isOff;
         const keys =
             (await vault.keys.load()) ?? (mayCreate ? await this.#create(connection) : null);
@@ -154,17 +191,7 @@ export class OwnDevice {
         if (!found || `${writeBundle(found)}` !== `${writeBundle(bundle)}`)
             await directory.setBundle(connection, keys.id, bundle);
 
-        const listed = await directory.devices(connection, session.account);
-        const ownIds = idsOf(connection);
-        // This login has had those, and has lost their keys.
-        const lost = listed.filter((id) => id !== keys.id && ownIds.includes(id));
-        if (lost.length > 0 || !listed.includes(keys.id)) {
-            await directory.setDevices(connection, [
-                ...listed.filter((id) => id !== keys.id && !lost.includes(id)),
-                keys.id,
-            ]);
-        }
-        for (const id of lost) await directory.deleteBundle(connection, id);
+        await this.#list(connection, keys.id);
 
         // Another tab can have changed or withdrawn the keys meanwhile.
         const current = await vault.keys.load();
@@ -174,8 +201,28 @@ export class OwnDevice {
         }
         if (current.store !== keys.store) this.#job.schedule();
         this.#checkedOn = connection;
+        this.#base.report(undefined);
         this.published.set({ id: keys.id, fingerprint: fingerprintOf(toBase64(bundle.identity)) });
         return current;
+    }
+
+    /** @param {Connection} connection @param {number} ownId */
+    async #list(connection, ownId) {
+        const { directory, session } = this.#base;
+        const listed = await directory.devices(connection, session.account);
+        const ownIds = idsOf(connection);
+        // This login has had those, and has lost their keys.
+        const lost = listed.filter((id) => id !== ownId && ownIds.includes(id));
+        // Senders take only the end of a long list.
+        const mayMove = performance.now() - this.#movedAt > MOVE_INTERVAL_MS;
+        const moves = mayMove && listed.slice(0, -LISTED_MAX).includes(ownId);
+        if (moves) this.#movedAt = performance.now();
+
+        if (moves || lost.length > 0 || !listed.includes(ownId)) {
+            const others = listed.filter((id) => id !== ownId && !lost.includes(id));
+            await directory.setDevices(connection, [...others, ownId]);
+        }
+        for (const id of lost) await directory.deleteBundle(connection, id);
     }
 
     /** New keys never get a listed id, for which others would report a changed key. @param {Connection} connection */

@@ -1,6 +1,7 @@
 // Reads and changes the stored people, and compares them with what their servers publish.
 
-import { domainOf } from '../src/protocol/address.js';
+import { eventOf } from '../src/protocol/items.js';
+import { DEVICE_LIST } from './directory.js';
 import { sendingSession, startSession } from './sessions.js';
 import { deviceOf, mayReceive, meet } from './trust.js';
 
@@ -14,19 +15,44 @@ import { deviceOf, mayReceive, meet } from './trust.js';
  * @property {string} address
  * @property {number[]} listed Without this device.
  * @property {Map<number, RatchetSession>} started From the valid bundles that were read. They are not stored yet.
+ * @property {boolean} isUnreachable Whether the person's server has left a request unanswered.
  */
 
-const LISTED_MAX = 50;
+export const LISTED_MAX = 50;
 const NOTICES_MAX = 100;
-/** A server that is down must not hold up a whole group. */
-const REMOTE_WAIT_MS = 15_000;
+const LIST_REUSE_MS = 60_000;
+const REUSED_LISTS_MAX = 5000;
+
+/**
+ * Of too long a list, those that have written most recently, and then the newest.
+ * @param {number[]} ids
+ * @param {Person} person
+ */
+function limitList(ids, person) {
+    /** @param {number} id */
+    const heardAt = (id) => deviceOf(person, id)?.heardAt ?? 0;
+    if (ids.length <= LISTED_MAX) return ids;
+    return [...ids].sort((one, other) => heardAt(one) - heardAt(other)).slice(-LISTED_MAX);
+}
 
 export class People {
     #base;
+    /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
+    #lists = new Map();
 
     /** @param {import('./cipher.js').Base} base */
     constructor(base) {
+        const { session } = base;
         this.#base = base;
+        session.online.on(() => this.#lists.clear());
+        session.stanzas.on((stanza) => {
+            if (eventOf(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+        });
+    }
+
+    /** The next look-up reads the list again. @param {string} address */
+    forgetList(address) {
+        this.#lists.delete(address);
     }
 
     /** @param {string} address @returns {Promise<Person>} */
@@ -63,39 +89,38 @@ export class People {
      * @param {Connection} connection
      * @param {OwnKeys} keys
      * @param {string} address
-     * @param {{readsAll?: boolean, keepsList?: boolean}} options `keepsList` prefers the stored list.
+     * @param {{readsAll?: boolean, keepsList?: boolean}} options `keepsList` reuses a list that was read just now.
      * @returns {Promise<Published>}
      */
     async lookUp(connection, keys, address, { readsAll, keepsList } = {}) {
         const { directory, picomemo, session } = this.#base;
         const person = await this.get(address);
-        const stored = keepsList && person.listed?.length ? person.listed : undefined;
-        const ids =
-            stored ??
-            (await this.#ask(connection, address, directory.devices(connection, address))) ??
-            person.listed ??
-            [];
-        const listed = ids
-            .filter((id) => address !== session.account || id !== keys.id)
-            .slice(-LISTED_MAX);
+        const ids = await this.#readList(connection, address, person, keepsList);
+        const others = (ids ?? person.listed ?? []).filter(
+            (id) => address !== session.account || id !== keys.id,
+        );
+        const listed = limitList(others, person);
 
+        let isUnreachable = !ids;
         /** @type {Published['started']} */
         const started = new Map();
         const reads = listed.map(async (id) => {
             const device = deviceOf(person, id);
             const isReady =
-                device && mayReceive(device) && sendingSession(device, session.clock.now());
+                device && mayReceive(device) && sendingSession(keys, device, session.clock.now());
             if (isReady && !readsAll) return;
-            const bundle = await this.#ask(
-                connection,
-                address,
-                directory.bundle(connection, address, id),
-            );
-            const fresh = bundle && startSession(picomemo, keys, bundle, session.clock.now());
+            const request = directory.bundle(connection, address, id);
+            const isRefresh = Boolean(device?.sessions.length);
+            const answer = await this.#base.remoteServers.ask(connection, address, request, {
+                isRefresh,
+            });
+            isUnreachable ||= !answer;
+            const fresh =
+                answer?.value && startSession(picomemo, keys, answer.value, session.clock.now());
             if (fresh) started.set(id, fresh);
         });
         await Promise.all(reads);
-        return { address, listed, started };
+        return { address, listed, started, isUnreachable };
     }
 
     /**
@@ -128,22 +153,29 @@ export class People {
     }
 
     /**
-     * There is no result if another server cannot be reached.
-     * @template T
+     * There is no result if the person's server does not answer.
      * @param {Connection} connection
      * @param {string} address
-     * @param {Promise<T>} request
-     * @returns {Promise<T | undefined>}
+     * @param {Person} person
+     * @param {boolean} [mayReuse]
      */
-    #ask(connection, address, request) {
-        if (domainOf(address) === domainOf(connection.account)) return request;
-        return new Promise((resolve, reject) => {
-            const cancel = connection.after(REMOTE_WAIT_MS, () => resolve(undefined));
-            request
-                .then(resolve, () =>
-                    connection.error ? reject(connection.error) : resolve(undefined),
-                )
-                .finally(cancel);
+    async #readList(connection, address, person, mayReuse) {
+        const { directory, session } = this.#base;
+        const time = session.clock.now();
+        const known = this.#lists.get(address);
+        if (mayReuse && known?.ids.length && Math.abs(time - known.time) < LIST_REUSE_MS)
+            return known.ids;
+
+        // An event during the request removes this entry.
+        const entry = { ids: /** @type {number[]} */ ([]), time };
+        if (this.#lists.size >= REUSED_LISTS_MAX) this.#lists.clear();
+        this.#lists.set(address, entry);
+        const request = directory.devices(connection, address);
+        const isRefresh = Boolean(person.listed?.length);
+        const answer = await this.#base.remoteServers.ask(connection, address, request, {
+            isRefresh,
         });
+        entry.ids = answer?.value ?? [];
+        return answer?.value;
     }
 }

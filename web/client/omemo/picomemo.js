@@ -68,6 +68,8 @@ export class Picomemo {
     #buffer = 0;
     /** @type {SkippedKeys | undefined} */
     #skipped;
+    /** Padding takes longer than a decryption, and the store seldom changes. */
+    #padded = { store: '', bytes: new Uint8Array() };
 
     static async load() {
         const picomemo = new Picomemo();
@@ -80,6 +82,10 @@ export class Picomemo {
         picomemo.#memory = new Uint8Array(exports.memory.buffer);
         picomemo.#buffer = exports.start();
         return picomemo;
+    }
+
+    get isLoaded() {
+        return this.#memory.length > 0;
     }
 
     createStore() {
@@ -172,7 +178,8 @@ export class Picomemo {
 
     /** @param {string} store */
     #loadStore(store) {
-        this.#call('loadStore', this.#write(padPreKeys(store)));
+        if (store !== this.#padded.store) this.#padded = { store, bytes: padPreKeys(store) };
+        this.#call('loadStore', this.#write(this.#padded.bytes));
     }
 
     /** @param {string} session */

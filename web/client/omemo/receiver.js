@@ -2,12 +2,14 @@
 
 import { Signal } from '../src/live.js';
 import { readPayload, splitReply } from '../src/messages/record.js';
+import { resourceOf } from '../src/protocol/address.js';
 import * as ns from '../src/protocol/ns.js';
 import { xml } from '../vendor/xmpp.js';
 import { fromBase64, toBase64 } from './bytes.js';
 import { CatchUp } from './catch-up.js';
 import { decryptText, nameOf, OMEMO, readEnvelope } from './envelope.js';
-import { splitLink } from './files.js';
+import { rivalOf } from './exchanges.js';
+import { splitLink, withDetails } from './files.js';
 import { readKeyMessage } from './protobuf.js';
 import { decryptKey, SKIPPED_MAX } from './sessions.js';
 import { deviceOf, isTrusted, limitSkippedKeys, meet } from './trust.js';
@@ -20,9 +22,15 @@ import { deviceOf, isTrusted, limitSkippedKeys, meet } from './trust.js';
 /** @import { MessageKey, OwnKeys } from './vault.js' */
 
 /**
- * @typedef {{name: string, sender: string, time: number, envelope: Envelope}} Incoming
- * @typedef {{person: string, device: number, brokenAt?: number}} EmptyMessageRequest
- *     A device that needs an empty message from this one.
+ * @typedef {object} Incoming
+ * @property {string} name
+ * @property {string} conversation
+ * @property {string} sender
+ * @property {number} time
+ * @property {number} notBefore A sender can state any time in a live message, but not an earlier one than this.
+ * @property {boolean} hasExactTime Whether the user's own server has stated the time.
+ * @property {string} [app] For one of the user's own devices.
+ * @property {Envelope} envelope
  */
 
 /** A message that is further ahead waits until the catch-up has had those before it. */
@@ -30,6 +38,9 @@ const SKIPS_BEFORE_CATCH_UP = 200;
 /** XEP-0384 §6. Without an answer, a sender's keys are never renewed, and apps stop encrypting for the silent device. */
 export const UNANSWERED_MAX = 53;
 const RECENT_ROWS = 20;
+const CLOCK_ERROR_MS = 2000;
+/** Apps bind resources such as `dino.5f0c2a91`. */
+const APP_NAME = /^[a-z][a-z -]{2,30}(?=[./])/i;
 const QUOTATION = /^(>[^\n]*\n+)+$/;
 
 /** The unencrypted elements that may describe an encrypted text. @param {Element} element */
@@ -39,16 +50,22 @@ export function describesText(element) {
 }
 
 export class Receiver {
-    /** @type {Signal<EmptyMessageRequest>} */
+    /** @type {Signal<import('./empty-messages.js').Request>} */
     needsEmptyMessage = new Signal();
+    /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
+    leftOut = new Signal();
     catchUp;
+    #history;
+    #connectedAt = 0;
     #base;
     #people;
     #own;
     #conversations;
 
     /** @param {import('./cipher.js').Base} base @param {import('./cipher.js').Shared} shared */
-    constructor(base, { people, own, conversations }) {
+    constructor(base, { people, own, conversations, history }) {
+        this.#history = history;
+        base.session.loaders.push(async () => void (this.#connectedAt = base.session.clock.now()));
         this.#base = base;
         this.#people = people;
         this.#own = own;
@@ -56,18 +73,32 @@ export class Receiver {
         this.catchUp = new CatchUp(base, async ({ record, stanza }) => {
             if (!record?.sender || !stanza || !isEncrypted(record, stanza)) return;
             await conversations.note(record, stanza);
-            await this.#findKey(await this.#read(record, stanza, record.sender), SKIPPED_MAX);
+            const incoming = await this.#read(record, stanza, record.sender, 'archive');
+            await this.#noteOutcome(incoming, stanza, await this.#findKey(incoming, SKIPPED_MAX));
         });
     }
 
     /**
-     * It rejects only if the store or the connection fails.
+     * It rejects only if a request fails. Any other fault makes just this message unreadable.
      * @param {MessageRecord} record
      * @param {Element} stanza
      * @param {Source} source
      */
     decrypt(record, stanza, source) {
-        return isEncrypted(record, stanza) ? this.#decrypt(record, stanza, source) : undefined;
+        if (!isEncrypted(record, stanza)) return undefined;
+        const { tools } = this.#base;
+        return this.#decrypt(record, stanza, source).catch((error) => {
+            if (error instanceof tools.ChatError && error.isTemporary) throw error;
+            tools.logUnexpected(error);
+            if (record.kind !== 'message') return record;
+            return {
+                ...record,
+                content: {
+                    ...record.content,
+                    encryption: { problem: /** @type {const} */ ('failed') },
+                },
+            };
+        });
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {Source} source @returns {Promise<MessageRecord>} */
@@ -77,10 +108,11 @@ export class Receiver {
         else await noted;
 
         const sender = record.sender ?? (await this.#findSender(record, source));
-        const incoming = await this.#read(record, stanza, sender ?? '');
+        const incoming = await this.#read(record, stanza, sender ?? '', source);
         const { envelope } = incoming;
         let found = sender ? await this.#findKey(incoming, SKIPS_BEFORE_CATCH_UP) : undefined;
         if (found === 'too-far') found = await this.#findKeyLater(incoming, record, source);
+        if (sender) await this.#noteOutcome(incoming, stanza, found);
 
         // The ratchet has still advanced, for example for the encrypted fallback of a reaction.
         if (record.kind !== 'message' || record.content.unsupported !== 'encrypted') return record;
@@ -92,34 +124,95 @@ export class Receiver {
                 ? await decryptText(fromBase64(found.key), envelope)
                 : undefined;
         if (typeof found !== 'object' || text === undefined) {
-            const isForThisDevice = Boolean(found) || envelope.keys.length > 0;
-            /** @type {'failed' | 'not-for-this-device'} */
-            let problem = 'not-for-this-device';
-            // Only a malformed envelope lacks the sender's device.
-            if (isForThisDevice || !device) problem = 'failed';
-            return { ...record, content: { ...record.content, encryption: { device, problem } } };
+            const encryption = this.#explain(incoming, Boolean(found));
+            return { ...record, content: { ...record.content, encryption } };
         }
-        const isKnown =
-            !found.identity ||
-            isTrusted(deviceOf(await this.#people.get(incoming.sender), device), found.identity);
         return withText({ ...record, sender }, stanza, text, {
             device,
-            ...(!isKnown && { problem: 'untrusted' }),
+            ...(!(await this.#isTrusted(incoming, found)) && { problem: 'untrusted' }),
         });
     }
 
-    /** @param {MessageRecord} record @param {Element} stanza @param {string} sender @returns {Promise<Incoming>} */
-    async #read({ conversation, time }, stanza, sender) {
+    /** Why a message is unreadable. @param {Incoming} incoming @param {boolean} hasKey @returns {Message['encryption']} */
+    #explain({ envelope: { device, keys }, time }, hasKey) {
+        // Only a malformed envelope lacks the sender's device.
+        if (hasKey || keys.length > 0 || !device) return { device, problem: 'failed' };
+        const isEarlier = time < (this.#base.vault.keys.get()?.createdAt ?? Infinity);
+        return { device, problem: 'not-for-this-device', ...(isEarlier && { isEarlier }) };
+    }
+
+    /** @param {Incoming} incoming @param {MessageKey} found */
+    async #isTrusted({ sender, envelope }, { identity, isUntrusted }) {
+        if (!identity) return true;
+        const device = deviceOf(await this.#people.get(sender), envelope.device);
+        const isVerified = device?.identity === identity && device.choice === 'verified';
+        return isVerified || (!isUntrusted && isTrusted(device, identity));
+    }
+
+    /** @param {Incoming} incoming @param {Element} stanza @param {MessageKey | 'too-far' | undefined} found */
+    async #noteOutcome(incoming, stanza, found) {
         const { vault, session } = this.#base;
+        const { name, conversation, sender, time, envelope } = incoming;
+        const keys = vault.keys.get();
+        const isOwn = sender === session.account;
+        if (typeof found === 'object') {
+            const mayBeHistory =
+                isOwn && found.identity && !envelope.payload && envelope.keys.length > 0;
+            if (mayBeHistory && (await this.#isTrusted(incoming, found)))
+                await this.#history.receive(stanza, {
+                    name,
+                    key: fromBase64(found.key),
+                    iv: envelope.iv,
+                });
+            return;
+        }
+        if (envelope.keys.length > 0 || !envelope.device) return;
+
+        if (isOwn && envelope.device === keys?.id) {
+            if (incoming.hasExactTime) await this.#own.noteRestore(time);
+        } else if (envelope.payload) {
+            this.leftOut.emit(conversation);
+            if (keys && time > keys.createdAt) this.#requestEmptyMessage('left-out', incoming);
+        }
+    }
+
+    /** @param {import('./empty-messages.js').Request['reason']} reason @param {Incoming} incoming */
+    #requestEmptyMessage(reason, { sender, conversation, time, envelope }) {
+        this.needsEmptyMessage.emit({
+            reason,
+            person: sender,
+            device: envelope.device,
+            conversation,
+            time,
+        });
+    }
+
+    /**
+     * @param {MessageRecord} record
+     * @param {Element} stanza
+     * @param {string} sender
+     * @param {Source} source
+     * @returns {Promise<Incoming>}
+     */
+    async #read({ conversation, time: stated, isGroup }, stanza, sender, source) {
+        const { vault, session, groups } = this.#base;
         const keys = vault.keys.get() ?? (await vault.keys.load());
         const envelope = readEnvelope(
             /** @type {Element} */ (stanza.getChild('encrypted', OMEMO)),
             keys?.id,
         );
+        const time = Math.min(stated, session.clock.now());
+        const resource =
+            sender === session.account && !isGroup && resourceOf(stanza.attrs.from ?? '');
         return {
             name: nameOf(conversation, sender, envelope),
+            conversation,
             sender,
-            time: Math.min(time, session.clock.now()),
+            time,
+            notBefore: source === 'live' ? this.#connectedAt - CLOCK_ERROR_MS : time,
+            hasExactTime:
+                source !== 'live' && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
+            app: APP_NAME.exec(resource || '')?.[0],
             envelope,
         };
     }
@@ -185,20 +278,38 @@ export class Receiver {
                 failures.push(result);
                 continue;
             }
+            if (!message.exchange) return this.#store(incoming, person, result);
+
+            const { baseKey, preKeyId } = message.exchange;
+            const claim = {
+                baseKey: toBase64(baseKey),
+                person: sender,
+                device: envelope.device,
+                time: incoming.notBefore,
+            };
+            const rival = rivalOf(keys, claim);
+            if (rival && !(incoming.hasExactTime && time < rival.time)) return undefined;
+            if (rival) await this.#distrust(rival);
             const found = await this.#store(incoming, person, result);
-            if (found && message.exchange)
-                await this.#own.retirePreKey(keys, message.exchange.preKeyId);
+            if (found) await this.#own.retirePreKey(keys, preKeyId, claim);
             return found;
         }
 
         if (failures.includes('too-far') && skipsMax < SKIPPED_MAX) return 'too-far';
-        if (failures.some((failure) => failure !== 'duplicate'))
-            this.needsEmptyMessage.emit({
-                person: sender,
-                device: envelope.device,
-                brokenAt: time,
-            });
+        // A true duplicate has a stored key. Another message with a used counter comes from an app that was restored.
+        if (failures.length > 0) this.#requestEmptyMessage('broken', incoming);
         return undefined;
+    }
+
+    /** Needs the lock. For a copy that was read before its original. @param {import('./exchanges.js').Claim} claim */
+    async #distrust({ person: address, device: id }) {
+        const { vault } = this.#base;
+        const person = await this.#people.get(address);
+        const device = deviceOf(person, id);
+        if (!device) return;
+        device.choice = 'distrusted';
+        await vault.people.set(address, person);
+        await vault.revision.update((revision) => revision + 1);
     }
 
     /**
@@ -206,11 +317,15 @@ export class Receiver {
      * @param {import('./trust.js').Person} person
      * @param {import('./sessions.js').Decrypted} decrypted
      */
-    async #store({ name, sender, envelope }, person, { key, session, sessions }) {
+    async #store(incoming, person, { key, session, sessions }) {
+        const { name, sender, envelope, time, app } = incoming;
         const { vault } = this.#base;
         const { device, change } = meet(person, envelope.device, session.identity);
         if (!device) return undefined;
         device.sessions = sessions;
+        device.heardAt = Math.max(device.heardAt ?? 0, time);
+        device.app = app ?? device.app;
+        if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
         limitSkippedKeys(person, session);
         await this.#people.announce(sender, change ? [change] : []);
 
@@ -224,7 +339,7 @@ export class Receiver {
         for (const write of envelope.payload ? writes : writes.reverse()) await write();
 
         if (Number(session.unanswered) >= UNANSWERED_MAX)
-            this.needsEmptyMessage.emit({ person: sender, device: device.id });
+            this.#requestEmptyMessage('unanswered', incoming);
         return found;
     }
 }
@@ -239,9 +354,9 @@ const isEncrypted = (record, stanza) =>
  * @param {Element} stanza
  * @param {string} body
  * @param {Message['encryption']} encryption
- * @returns {MessageRecord}
+ * @returns {Promise<MessageRecord>}
  */
-function withText(record, stanza, body, encryption) {
+async function withText(record, stanza, body, encryption) {
     // A fallback's range is not encrypted either, and must not cut words out of the text.
     const { text } = splitReply(stanza, body);
     const isQuotation =
@@ -251,9 +366,11 @@ function withText(record, stanza, body, encryption) {
         .filter((child) => describesText(child) && (isQuotation || !child.is('fallback')));
     const payload = readPayload(xml('message', {}, xml('body', {}, body), elements));
     if (payload.kind !== 'message') return record;
+    const split = splitLink(payload.content.text);
+    const file = split.file && (await withDetails(split.file, stanza));
     return {
         ...record,
         ...payload,
-        content: { ...payload.content, ...splitLink(payload.content.text), encryption },
+        content: { ...payload.content, text: split.text, file, encryption },
     };
 }

@@ -5,6 +5,7 @@ import { randomBelow, toBase64 } from './bytes.js';
 
 /** @import { Bundle, Picomemo } from './picomemo.js' */
 /** @import { KeyMessage } from './protobuf.js' */
+/** @import { KnownDevice } from './trust.js' */
 /** @import { OwnKeys } from './vault.js' */
 
 /**
@@ -13,6 +14,7 @@ import { randomBelow, toBase64 } from './bytes.js';
  * @property {string} state
  * @property {string} [baseKey] It recognises the key exchange with which the other device has started the session.
  * @property {boolean} [hasSharedPreKey] An earlier session has used its prekey, so it is only for receiving (XEP-0384 0.3 §7).
+ * @property {number} [startedAt] Version 0.5 does not store it.
  * @property {number} time Of its newest incoming message, or else of its start.
  * @property {number} [unanswered] The incoming messages since the last outgoing one. It is missing before the first.
  * @property {[string, string][]} skipped The oldest first.
@@ -43,24 +45,56 @@ export function startSession(picomemo, { store }, bundle, time) {
         bundle.preKeys[randomBelow(bundle.preKeys.length)],
     );
     return state
-        ? { identity: toBase64(bundle.identity), state, time, skipped: [], spare: [] }
+        ? {
+              identity: toBase64(bundle.identity),
+              state,
+              startedAt: time,
+              time,
+              skipped: [],
+              spare: [],
+          }
         : undefined;
 }
 
 /** @param {RatchetSession[]} others @param {RatchetSession} session */
-export function withSession(others, session) {
+function withSession(others, session) {
     return [session, ...others.slice(0, SESSIONS_MAX - 1)].sort(
         (one, other) => other.time - one.time,
     );
 }
 
-/** @param {{identity: string, sessions: RatchetSession[]}} device @param {number} now */
-export function sendingSession({ identity, sessions }, now) {
+/** Makes it the one for sending. @param {KnownDevice} device @param {RatchetSession} session */
+export function addSession(device, session) {
+    device.sessions = withSession(device.sessions, {
+        ...session,
+        time: Math.max(session.time, device.sessions[0]?.time ?? 0),
+    });
+}
+
+/** Nothing if a new one should start. @param {OwnKeys} keys @param {KnownDevice} device @param {number} now */
+export function sendingSession({ restoredAt = 0 }, { identity, sessions }, now) {
     const session = sessions.find((one) => one.identity === identity);
-    if (!session || session.hasSharedPreKey) return undefined;
+    if (!session || session.hasSharedPreKey || (session.startedAt ?? 0) < restoredAt)
+        return undefined;
     return session.unanswered !== undefined || now - session.time < UNCONFIRMED_MS
         ? session
         : undefined;
+}
+
+/**
+ * Advances the device's session. Without a usable one, `started` becomes that.
+ * @param {Picomemo} picomemo
+ * @param {OwnKeys} keys
+ * @param {KnownDevice} device
+ * @param {Uint8Array} key
+ * @param {{started?: RatchetSession, now: number}} options
+ */
+export function encryptFor(picomemo, keys, device, key, { started, now }) {
+    if (started && !sendingSession(keys, device, now)) addSession(device, started);
+    const current = /** @type {RatchetSession} */ (
+        device.sessions.find(({ identity }) => identity === device.identity)
+    );
+    return { device: device.id, ...encryptKey(picomemo, current, key) };
 }
 
 /** Advances the session. @param {Picomemo} picomemo @param {RatchetSession} session @param {Uint8Array} key */
@@ -100,6 +134,7 @@ export function decryptKey(
         const session = {
             ...before,
             ...(preKey && !before.state && { hasSharedPreKey: true }),
+            ...(!before.state && { startedAt: time }),
             ...skipped.remaining(message),
             state: result.session,
             time: Math.max(before.time, time),

@@ -16,7 +16,9 @@ import { SKIPPED_MAX } from './sessions.js';
  * @property {string} [changed] The last other identity that has claimed this id.
  * @property {string[]} [former] The identities that the user has replaced.
  * @property {RatchetSession[]} sessions The newest first.
+ * @property {number} [heardAt] The time of its newest message to this device.
  * @property {number} [repairedAt]
+ * @property {string} [app] For one of the user's own devices, the start of its resource, which names the app.
  *
  * @typedef {object} Person
  * @property {KnownDevice[]} devices The oldest first.
@@ -46,6 +48,14 @@ export function isTrusted(device, identity) {
         ? device.choice !== 'distrusted'
         : Boolean(device.former?.includes(identity));
 }
+
+/** The keys whose messages get a warning. @param {Person} person */
+export const untrustedIdentities = ({ devices }) =>
+    devices.flatMap((device) =>
+        [device.identity, ...device.sessions.map(({ identity }) => identity)].filter(
+            (identity) => !isTrusted(device, identity),
+        ),
+    );
 
 /**
  * Records an identity whose owner has proven it. There is no device if the person has too many.

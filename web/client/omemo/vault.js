@@ -15,19 +15,28 @@ import { sha256 } from '../vendor/hashes.js';
  * @property {string} login The id of the device's login. Keys of an earlier one are deleted.
  * @property {number} id
  * @property {string} store picomemo's: the identity, and the published prekeys.
- * @property {{id: number, pair: string, time: number}[]} usedPreKeys Another sender may have chosen the same one.
+ * @property {{id: number, pair: string, time: number, claims?: import('./exchanges.js').Claim[]}[]} usedPreKeys
+ *     Another sender may have chosen the same one.
  * @property {number} createdAt
  * @property {number} rotatedAt
+ * @property {number} [restoredAt] When the store turned out to be a backup. Its sessions have been used beyond their state.
  * @property {boolean} [isWithdrawn] No tab may publish them again.
  *
  * @typedef {object} MessageKey A ratchet yields it only once, and the archive has only the ciphertext.
  * @property {string} key
  * @property {string} [identity] The sender's, unless that is this device.
+ * @property {boolean} [isUntrusted] The device from which it was imported did not trust that identity.
  *
- * @typedef {EncryptedConversation & {offAt?: number}} StoredConversation
+ * @typedef {EncryptedConversation & {offAt?: number, isIntroduced?: boolean}} StoredConversation
  */
 
 const MESSAGE_KEYS_PER_PART = 4000;
+
+/** It also removes a damaged value. @param {import('../src/storage.js').Stored<any>} value */
+async function erase(value) {
+    const stored = await value.load().catch(() => true);
+    if (stored && stored.length !== 0) await value.erase();
+}
 
 /**
  * A map in a fixed number of values, because a store cannot list its keys for a logout.
@@ -61,16 +70,47 @@ class Table {
         );
     }
 
+    async entries() {
+        return (await Promise.all(this.#allParts().map((part) => part.load()))).flat();
+    }
+
+    /** Returns how many it has added. They count as older than the others, and replace none. @param {[string, T][]} entries */
+    async addMissing(entries) {
+        /** @type {[string, T][][]} */
+        const byPart = this.#allParts().map(() => []);
+        for (const entry of entries) byPart[this.#numberOf(entry[0])].push(entry);
+
+        let count = 0;
+        for (const [number, offered] of byPart.entries()) {
+            if (offered.length === 0) continue;
+            await this.#part(number).update((stored) => {
+                const known = new Set(stored.map(([key]) => key));
+                const merged = [...offered.filter(([key]) => !known.has(key)), ...stored].slice(
+                    -this.#entriesMax,
+                );
+                count += merged.length - stored.length;
+                return merged;
+            });
+        }
+        return count;
+    }
+
     async clear() {
-        const parts = Array.from({ length: this.#parts }, (_, number) => this.#part(number));
-        await Promise.all(
-            parts.map(async (part) => (await part.load()).length > 0 && part.clear()),
-        );
+        await Promise.all(this.#allParts().map(erase));
+    }
+
+    #allParts() {
+        return Array.from({ length: this.#parts }, (_, number) => this.#part(number));
+    }
+
+    /** @param {string} key */
+    #numberOf(key) {
+        return sha256(utf8(key))[0] % this.#parts;
     }
 
     /** @param {string} key */
     #partOf(key) {
-        return this.#part(sha256(utf8(key))[0] % this.#parts);
+        return this.#part(this.#numberOf(key));
     }
 
     /** @param {number} number */
@@ -81,14 +121,41 @@ class Table {
 
 /** @typedef {Awaited<ReturnType<typeof openVault>>} Vault */
 
-/** @param {Session} session @param {import('../src/cipher.js').Tools} tools */
-export async function openVault(session, { ChatError }) {
+/**
+ * @param {Session} session
+ * @param {import('../src/cipher.js').Tools} tools
+ * @param {(error: unknown) => void} onFailure Gets the error of a value that cannot be read.
+ */
+export async function openVault(session, { ChatError }, onFailure) {
     const { storage } = session;
-    const [keys, conversations, notices] = await Promise.all([
-        storage.add('omemo/keys', /** @type {OwnKeys | null} */ (null)),
-        storage.add('omemo/conversations', /** @type {StoredConversation[]} */ ([])),
-        storage.add('omemo/notices', /** @type {DeviceNotice[]} */ ([])),
+    /** @template T @param {string} name @param {T} empty @param {{isReplaceable: boolean}} options */
+    async function follow(name, empty, { isReplaceable }) {
+        const value = storage.value(name, empty);
+        try {
+            if (isReplaceable)
+                await value
+                    .load()
+                    .catch((error) => (error instanceof SyntaxError ? value.erase() : undefined));
+            return await storage.add(name, empty);
+        } catch (error) {
+            onFailure(error);
+            return value;
+        }
+    }
+    const [keys, conversations, notices, revision] = await Promise.all([
+        follow('omemo/keys', /** @type {OwnKeys | null} */ (null), { isReplaceable: false }),
+        follow('omemo/conversations', /** @type {StoredConversation[]} */ ([]), {
+            isReplaceable: true,
+        }),
+        follow('omemo/notices', /** @type {DeviceNotice[]} */ ([]), { isReplaceable: true }),
+        // It changes when messages that were read before would now read differently.
+        follow('omemo/revision', 0, { isReplaceable: true }),
     ]);
+    /** The histories that other devices have sent. One without a link is finished. */
+    const transfers = storage.value(
+        'omemo/transfers',
+        /** @type {{name: string, link?: string}[]} */ ([]),
+    );
     /** By archive, the time up to which its messages have been decrypted. */
     const positions = storage.value('omemo/positions', /** @type {[string, number][]} */ ([]));
     /** @type {Table<Person>} */
@@ -96,13 +163,17 @@ export async function openVault(session, { ChatError }) {
     /** @type {Table<MessageKey>} */
     const messageKeys = new Table(storage, 'omemo/messages', 256, MESSAGE_KEYS_PER_PART);
 
+    const deleted = () => new ChatError('closed', 'The keys of this device have been deleted.');
     const inTurn = serial();
     /** @template T @param {() => Promise<T>} work */
     const exclusively = (work) => inTurn(() => storage.lock('omemo', work));
     session.savers.push(() => inTurn(async () => {}));
 
+    let hasHadKeys = Boolean(keys.get());
+    keys.subscribe((own) => (hasHadKeys ||= Boolean(own)));
+
     async function clearSessions() {
-        await Promise.all([people.clear(), messageKeys.clear(), positions.clear()]);
+        await Promise.all([people.clear(), erase(positions)]);
     }
 
     return {
@@ -110,6 +181,8 @@ export async function openVault(session, { ChatError }) {
         conversations,
         notices,
         positions,
+        revision,
+        transfers,
         people,
         messageKeys,
         /**
@@ -121,9 +194,15 @@ export async function openVault(session, { ChatError }) {
             exclusively(async () => {
                 session.assertRunning();
                 const own = await keys.load();
-                if (!own)
-                    throw new ChatError('closed', 'The keys of this device have been deleted.');
+                if (!own) throw deleted();
                 return work(own);
+            }),
+        /** For a write that needs no keys, but must not follow another tab's logout. @param {() => Promise<void>} work */
+        unlessCleared: (work) =>
+            exclusively(async () => {
+                session.assertRunning();
+                if (hasHadKeys && (await keys.load().catch(() => true)) === null) throw deleted();
+                await work();
             }),
         /** Returns the keys, which can be those that another tab has created meanwhile. @param {() => OwnKeys} generate */
         create: (generate) =>
@@ -139,8 +218,14 @@ export async function openVault(session, { ChatError }) {
             }),
         clear: () =>
             exclusively(async () => {
-                await keys.clear();
-                await Promise.all([clearSessions(), conversations.clear(), notices.clear()]);
+                // These come first, because new keys keep the message keys that they find.
+                await Promise.all([messageKeys.clear(), erase(transfers)]);
+                await erase(keys);
+                hasHadKeys = false;
+                await Promise.all([
+                    clearSessions(),
+                    ...[conversations, notices, revision].map(erase),
+                ]);
             }),
     };
 }

@@ -2,7 +2,7 @@
 
 import { xml } from '../vendor/xmpp.js';
 import { Conversation } from './conversation.js';
-import { ChatError, expectReturn, ignoreRefusal, logUnexpected } from './errors.js';
+import { ChatError, expectReturn, ignoreRefusal, logUnexpected, skipFailure } from './errors.js';
 import { GroupActions } from './groups/actions.js';
 import { Groups } from './groups/groups.js';
 import { followInviters } from './groups/inviters.js';
@@ -14,9 +14,10 @@ import { announceMessages } from './messages/announce.js';
 import { Archive } from './messages/archive.js';
 import { Feed } from './messages/feed.js';
 import { Markers } from './messages/markers.js';
-import { search } from './messages/search.js';
+import { Search } from './messages/search.js';
 import { checkOptions } from './options.js';
 import { Outbox } from './outbox/outbox.js';
+import { deleteFiles, putFile } from './outbox/upload.js';
 import { peopleActions } from './people/actions.js';
 import { Contacts } from './people/contacts.js';
 import { Names } from './people/names.js';
@@ -64,6 +65,7 @@ export function createChat(options) {
     const unlisted = new Unlisted({ ...base, markers });
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const { summaries, isCurrent } = new List(parts);
+    const search = new Search(parts);
     const push = pushActions(session);
     session.prepare = async () => {
         const extension = /** @type {import('./cipher.js').Extension | undefined} */ (
@@ -76,6 +78,9 @@ export function createChat(options) {
             expectReturn,
             ignoreRefusal,
             logUnexpected,
+            skipFailure,
+            putFile,
+            deleteFiles,
         });
     };
     /** @type {Map<string, Conversation>} */
@@ -107,8 +112,8 @@ export function createChat(options) {
             feed.arrived.on(
                 ({ record }) => record.kind === 'retraction' && listener(record.conversation),
             ),
-        search: async (words, { conversation } = {}) =>
-            search(parts, words, conversation && normalise(conversation)),
+        search: async (words, { conversation, onDevice } = {}) =>
+            search.find(words, conversation && normalise(conversation), onDevice),
         maxFileBytes: () =>
             (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
         people: peopleActions(parts),

@@ -16,6 +16,7 @@ import { compose } from './outbox/compose.js';
  * @typedef {object} Cipher The `encrypt` functions return nothing if the conversation is not encrypted.
  * @property {import('./protocol/discovery.js').Features} features They replace the library's own.
  * @property {(address: string) => boolean} isEncrypted As far as is known without a request.
+ * @property {(connection: Connection, address: string) => Promise<boolean>} wasEncrypted Even if that is turned off by now.
  * @property {(record: MessageRecord, stanza: Element, source: Source) => Promise<MessageRecord> | undefined} decrypt
  * @property {(connection: Connection, entry: Entry, isGroup: boolean) => Promise<Element | undefined>} encrypt
  * @property {(connection: Connection, entry: Entry, file: Uint8Array<ArrayBuffer> | Blob)
@@ -31,6 +32,9 @@ import { compose } from './outbox/compose.js';
  * @property {typeof import('./errors.js').expectReturn} expectReturn
  * @property {typeof import('./errors.js').ignoreRefusal} ignoreRefusal
  * @property {typeof import('./errors.js').logUnexpected} logUnexpected
+ * @property {typeof import('./errors.js').skipFailure} skipFailure
+ * @property {typeof import('./outbox/upload.js').putFile} putFile
+ * @property {typeof import('./outbox/upload.js').deleteFiles} deleteFiles
  *
  * @typedef {{attach(parts: import('./chat.js').Parts, tools: Tools): Promise<Cipher>}} Extension The option `encryption`.
  */

@@ -199,8 +199,8 @@ export class Conversation {
         return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
     }
 
-    /** @param {api.Message} message */
-    markRead(message) {
+    /** @param {api.Message} message @param {{includesUnreadable?: boolean}} options */
+    markRead(message, { includesUnreadable } = {}) {
         const { markers, unlisted, entries } = this.#parts;
         const shown = [...this.#timelines].map((timeline) => timeline.get().messages);
         const timeline = shown.find((messages) => messages.some(({ key }) => key === message.key));
@@ -210,7 +210,9 @@ export class Conversation {
             timeline,
             counted + entries.arrived(this.address).length,
         );
-        if (messages.length > 0) markers.markRead(messages);
+        if (includesUnreadable && !message.event && messages.at(-1)?.key !== message.key)
+            markers.markRead([message], { isPrivate: true });
+        else if (messages.length > 0) markers.markRead(messages);
         if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;
         this.#isEndingMark = true;
         this.setFlags({ markedUnread: false })

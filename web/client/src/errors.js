@@ -82,6 +82,16 @@ export function logUnexpected(error) {
 }
 
 /**
+ * For the `catch` of one of many independent steps, which only the end of the connection stops.
+ * @param {{error?: ChatError}} connection
+ * @returns {(error: unknown) => void}
+ */
+export const skipFailure = (connection) => (error) => {
+    if (connection.error) throw connection.error;
+    logUnexpected(error);
+};
+
+/**
  * For the `catch` of a request to one of the user's groups, whose server will probably return.
  * @param {unknown} error
  * @returns {never}

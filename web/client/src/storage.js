@@ -76,6 +76,12 @@ export class Stored extends Value {
         return this.#inTurn(() => this.#store.update(this.key, () => bytes));
     }
 
+    /** Like `clear`, for a value that may be damaged. */
+    async erase() {
+        await this.replace(this.#empty);
+        this.set(this.#empty);
+    }
+
     /** @param {T} value @returns {unknown} */
     toStore(value) {
         return value;
@@ -202,7 +208,10 @@ export class AccountStorage {
     async add(name, empty) {
         const value = this.value(name, empty);
         this.#values.push(value);
-        await value.load();
+        await value.load().catch((error) => {
+            this.#values = this.#values.filter((other) => other !== value);
+            throw error;
+        });
         return value;
     }
 

@@ -32,6 +32,8 @@ export class Feed {
     deleted = new Signal();
     /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
     stepsEnded = new Signal();
+    /** Encrypted messages may now read differently. @type {Signal<void>} */
+    keysChanged = new Signal();
     /** @type {MessageRecord[]} */
     #unarchived = [];
     /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */

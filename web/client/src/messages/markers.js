@@ -120,8 +120,11 @@ export class Markers {
         if (item) this.#readPositions([item]);
     }
 
-    /** @param {readonly Message[]} messages The last one from somebody else, if that is known, and the user's own after it. */
-    markRead(messages) {
+    /**
+     * @param {readonly Message[]} messages The last one from somebody else, if that is known, and the user's own after it.
+     * @param {{isPrivate?: boolean}} options A private mark is only for the user's own devices.
+     */
+    markRead(messages, { isPrivate } = {}) {
         const { session, entries } = this.#parts;
         const [first] = messages;
         const { conversation } = first;
@@ -145,7 +148,7 @@ export class Markers {
         /** @type {Mark} */
         const mark = {
             conversation,
-            id: first.isOwn ? undefined : first.ids.id,
+            id: first.isOwn || isPrivate ? undefined : first.ids.id,
             stanza: ids?.source ?? ids?.stanza,
             announcement: ids?.source && ids.stanza,
             keys,

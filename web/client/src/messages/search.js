@@ -1,4 +1,5 @@
-// Finds messages by their words (XEP-0431). Each group has an archive of its own.
+// Finds messages by their words (XEP-0431). Each group has an archive of its own. An encrypted conversation is searched on the
+// device, because the words would tell the server what it is about.
 
 import { ignoreRefusal } from '../errors.js';
 import { Archive, PAGE_ROWS, recordsOf } from './archive.js';
@@ -6,11 +7,66 @@ import { laterChanges } from './changes.js';
 import { fold } from './fold.js';
 
 /** @import { MessageRecord } from './record.js' */
+/** @import { Connection } from '../protocol/connection.js' */
 
-/** @param {import('../chat.js').Parts} parts @param {string} words @param {string} [conversation] */
-export async function search({ session, groups }, words, conversation) {
-    if (!words.trim()) return [];
-    const connection = await session.connected();
+const ON_DEVICE_ROWS = 1000;
+const SEPARATORS = /[\s!-/:-@]+/;
+
+export class Search {
+    #parts;
+    /**
+     * The rows of the last search on the device, because the user is probably still typing.
+     * @type {{address: string, rows: import('./archive.js').Row[]} | undefined}
+     */
+    #loaded;
+
+    /** @param {import('../chat.js').Parts} parts */
+    constructor(parts) {
+        this.#parts = parts;
+        for (const { on } of [parts.feed.keysChanged, parts.feed.deleted, parts.session.online])
+            on(() => (this.#loaded = undefined));
+    }
+
+    /** @param {string} words @param {string} [conversation] @param {boolean} [onDevice] */
+    async find(words, conversation, onDevice) {
+        if (!words.trim()) return [];
+        const { session } = this.#parts;
+        const connection = await session.connected();
+        if (
+            conversation &&
+            (onDevice || (await session.cipher?.wasEncrypted(connection, conversation)))
+        )
+            return this.#findOnDevice(connection, words, conversation);
+        return findOnServer(this.#parts, connection, words, conversation);
+    }
+
+    /** @param {Connection} connection @param {string} words @param {string} address */
+    async #findOnDevice(connection, words, address) {
+        const known = this.#loaded?.address === address ? this.#loaded.rows : [];
+        const archive = new Archive(connection, this.#parts.groups, address);
+        const newest = await archive.backTo(({ id }) => id === known.at(-1)?.id, ON_DEVICE_ROWS);
+        const rows = [...(newest.isFound ? known.slice(0, -1) : []), ...newest.rows].slice(
+            -ON_DEVICE_ROWS,
+        );
+        this.#loaded = { address, rows };
+
+        const wanted = simplify(words).split(SEPARATORS).filter(Boolean);
+        const found = fold(recordsOf(rows)).filter(({ text, file }) => {
+            const content = simplify(`${text} ${file?.name ?? ''}`);
+            return wanted.length > 0 && wanted.every((word) => content.includes(word));
+        });
+        return found.reverse().slice(0, PAGE_ROWS).map(withoutQuotation);
+    }
+}
+
+/** @param {import('../../api.js').Message} message */
+const withoutQuotation = (message) => ({
+    ...message,
+    replyTo: message.replyTo && { id: message.replyTo.id, text: '' },
+});
+
+/** @param {import('../chat.js').Parts} parts @param {Connection} connection @param {string} words @param {string} [conversation] */
+async function findOnServer({ groups }, connection, words, conversation) {
     /** @param {string} [address] */
     const query = (address) => new Archive(connection, groups, address).page({ words, before: '' });
     const { rows } = await query(conversation);
@@ -44,11 +100,9 @@ function resultsIn(address, records, changes, words) {
     const current = fold([...found, ...changes.filter(belongs)]);
     const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
     // The quoted message may have been retracted since.
-    return fold(found).flatMap((message) =>
-        retracted.has(message.key)
-            ? []
-            : { ...message, replyTo: message.replyTo && { id: message.replyTo.id, text: '' } },
-    );
+    return fold(found)
+        .filter(({ key }) => !retracted.has(key))
+        .map(withoutQuotation);
 }
 
 /** The server has found only its fallback text. @param {MessageRecord} record */
@@ -67,6 +121,6 @@ function isOnlyQuoted(record, words) {
     const { text, file, reply } = record.content;
     const [own, quoted] = [`${text} ${file?.name ?? ''}`, reply.text].map(simplify);
     return simplify(words)
-        .split(/[\s!-/:-@]+/)
+        .split(SEPARATORS)
         .some((word) => quoted.includes(word) && !own.includes(word));
 }

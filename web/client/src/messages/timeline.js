@@ -87,6 +87,9 @@ export class Timeline {
             feed.deleted.on(
                 (deleted) => deleted === address && this.#inTurn(async () => this.#restart()),
             ),
+            feed.keysChanged.on(() =>
+                this.#inTurn(async () => this.#hasEncrypted() && this.#restart()),
+            ),
             feed.stepsEnded.on((ended) => ended === address && this.#publish()),
             session.storage.refusals.subscribe(() => this.#publish()),
             outbox.changed.on(() => this.#unsent.set(outbox.records(address))),
@@ -115,6 +118,10 @@ export class Timeline {
             this.#sync.schedule(VERIFY_MS);
         }
         this.#publish();
+    }
+
+    #hasEncrypted() {
+        return this.get().messages.some(({ encryption }) => encryption);
     }
 
     #restart() {

@@ -74,16 +74,48 @@ export async function upload(session, connection, outbox, entry) {
  */
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
     if (sizeOf(plain) === 0) throw new ChatError('upload-failed', 'The file is empty.');
+    const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
+    const file = encrypted ?? { name: entry.file?.name, type: entry.file?.type, body: plain };
+    const discarding = new AbortController();
+    const unsubscribe = outbox.entries.subscribe(
+        (entries) =>
+            entries.some((stored) => stored.id === entry.id && !stored.url) || discarding.abort(),
+    );
+    try {
+        const link = await putFile(session, connection, file, {
+            signal: discarding.signal,
+            onProgress(sent) {
+                outbox.uploads.set(entry.id, sent / sizeOf(file.body));
+                outbox.changed.emit();
+                onProgress();
+            },
+        });
+        const location = encrypted
+            ? { url: encrypted.link(link), isEncrypted: true }
+            : { url: link };
+        return { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
+    } finally {
+        unsubscribe();
+        outbox.uploads.delete(entry.id);
+    }
+}
+
+/**
+ * Uploads a file, and returns its URL.
+ * @param {Session} session
+ * @param {Connection} connection
+ * @param {{name?: string, type?: string, body: Transfer['body']}} file
+ * @param {Partial<Pick<Transfer, 'signal' | 'onProgress'>>} options
+ */
+export async function putFile(session, connection, file, { signal, onProgress } = {}) {
     if (!session.services?.uploads)
         throw new ChatError('unsupported', 'The server does not accept files.');
-    const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
-    const body = encrypted?.body ?? plain;
-    const size = sizeOf(body);
-    const type = (!encrypted && entry.file?.type) || 'application/octet-stream';
+    const { name, body } = file;
+    const type = file.type || 'application/octet-stream';
     const request = xml('request', {
         xmlns: ns.UPLOAD,
-        filename: (encrypted ?? entry.file)?.name,
-        size: size,
+        filename: name,
+        size: sizeOf(body),
         'content-type': type,
     });
     const slot = await connection
@@ -104,34 +136,26 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
     const controller = new AbortController();
     const abort = () => controller.abort();
     let cancelDeadline = connection.after(STALL_MS, abort);
-    const subscriptions = [
-        () => cancelDeadline(),
-        connection.ended.on(abort),
-        outbox.entries.subscribe(
-            (entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort(),
-        ),
-    ];
+    const subscriptions = [() => cancelDeadline(), connection.ended.on(abort)];
+    signal?.addEventListener('abort', abort);
     const status = await (typeof XMLHttpRequest === 'function' ? putInBrowser : putWithFetch)({
         url: session.options.rewriteUploadUrl?.(url) ?? url,
-        headers: [...headers.filter(([name]) => HEADERS.includes(name)), ['content-type', type]],
+        headers: [
+            ...headers.filter(([header]) => HEADERS.includes(header)),
+            ['content-type', type],
+        ],
         body,
         signal: controller.signal,
         onProgress(sent) {
             cancelDeadline();
             cancelDeadline = connection.after(STALL_MS, abort);
-            outbox.uploads.set(entry.id, sent / size);
-            outbox.changed.emit();
-            onProgress();
+            onProgress?.(sent);
         },
     }).catch(() => 0);
     for (const unsubscribe of subscriptions) unsubscribe();
-    outbox.uploads.delete(entry.id);
 
     const link = slot?.getChild('get')?.attrs.url;
-    const location =
-        encrypted && link ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
-    const uploaded = { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
-    if (status >= 200 && status < 300) return uploaded;
+    if (link && status >= 200 && status < 300) return link;
     throw (
         connection.error ??
         new ChatError(
@@ -158,25 +182,36 @@ export async function deleteFiles({ services }, connection, urls) {
 }
 
 /** @param {Session} session @param {Connection} connection @param {Entry} entry */
-async function copyOf(session, connection, { uri = '' }) {
-    const file = await download(session, connection, webUrlOf(uri));
+async function copyOf(session, connection, { uri = '', isEncrypted }) {
+    const url = webUrlOf(uri);
+    // The link of an encrypted file has its key, so an unencrypted conversation can get only a copy.
+    const needsCopy = isEncryptedUrl(uri) && !isEncrypted;
+    const file =
+        needsCopy || isOnOwnServer(session, url)
+            ? await download(session, connection, url)
+            : undefined;
+    if (needsCopy && !file)
+        throw new ChatError('download-failed', 'The file cannot be downloaded.');
     return file && isEncryptedUrl(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
 
 /**
  * A forwarded file is copied, because the original is deleted with its message. Somebody else has chosen its URL, which could
- * be in the device's own network, so only the user's server is asked. Without a result, the link is forwarded.
+ * be in the device's own network, so other servers are not asked without need.
  * @param {Session} session
- * @param {Connection} connection
  * @param {string} uri
  */
-async function download({ options, services, account }, connection, uri) {
+function isOnOwnServer({ options, services, account }, uri) {
     /** @param {string} url */
     const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
     const host = hostOf(uri);
-    if (!host || ![domainOf(account), services?.uploads, hostOf(options.url)].includes(host))
-        return undefined;
+    return (
+        Boolean(host) && [domainOf(account), services?.uploads, hostOf(options.url)].includes(host)
+    );
+}
 
+/** Without a result, the link is forwarded. @param {Session} session @param {Connection} connection @param {string} uri */
+async function download({ options, services }, connection, uri) {
     const controller = new AbortController();
     const abort = () => controller.abort();
     const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];

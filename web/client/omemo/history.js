@@ -1,0 +1,186 @@
+// Carries message keys to another device of the user, as a file or by an upload. Sessions and identity keys never move.
+
+import { Value } from '../src/live.js';
+import { fromUtf8, utf8 } from '../src/platform.js';
+import * as ns from '../src/protocol/ns.js';
+import { xml } from '../vendor/xmpp.js';
+import { fromBase64, toBase64 } from './bytes.js';
+import { decryptText, encryptText } from './envelope.js';
+import { download, encryptFile } from './files.js';
+import { deviceOf, fingerprintOf, untrustedIdentities } from './trust.js';
+
+/** @import { HistoryTransfer } from '../omemo.js' */
+/** @import { Connection } from '../src/protocol/connection.js' */
+/** @import { Element } from '../vendor/xmpp.js' */
+/** @import { Bytes } from './bytes.js' */
+/** @import { MessageKey } from './vault.js' */
+
+const FORMAT = 'eider-message-keys-1';
+const FILE_BYTES_MAX = 200_000_000;
+const BASE64 = /^[\w+/=]{1,64}$/;
+/** Finished transfers are remembered, because the archive repeats their messages. */
+const TRANSFERS_MAX = 20;
+const DOWNLOAD_ATTEMPTS = 5;
+
+/** @param {unknown} text */
+const isShortBase64 = (text) => typeof text === 'string' && BASE64.test(text);
+
+/** @param {string} text @param {string} account @returns {[string, MessageKey][] | undefined} */
+function readKeys(text, account) {
+    try {
+        const file = JSON.parse(text);
+        if (file.format !== FORMAT || file.account !== account) return undefined;
+        return Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
+            if (![name, key, identity ?? key].every(isShortBase64))
+                throw new Error('A key is malformed.');
+            return [name, { key, identity, isUntrusted: isUntrusted ? true : undefined }];
+        });
+    } catch {
+        return undefined;
+    }
+}
+
+export class History {
+    incoming = new Value(/** @type {HistoryTransfer | undefined} */ (undefined));
+    #base;
+    #job;
+    #failures = 0;
+
+    /** @param {import('./cipher.js').Base} base */
+    constructor(base) {
+        const { session, tools } = base;
+        this.#base = base;
+        this.#job = new tools.Job(session, (connection) =>
+            session.storage.lock('omemo-history', () => this.#fetchAll(connection)),
+        );
+        session.online.on(() => this.#job.schedule());
+    }
+
+    async export() {
+        const { vault, session } = this.#base;
+        // The other device has not met the senders, and would take each for trusted.
+        const people = await vault.people.entries();
+        const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
+        const entries = (await vault.messageKeys.entries()).map(([name, found]) => [
+            name,
+            found.identity && untrusted.has(found.identity)
+                ? { ...found, isUntrusted: true }
+                : found,
+        ]);
+        const file = {
+            format: FORMAT,
+            account: session.account,
+            keys: Object.fromEntries(entries),
+        };
+        return new Blob([utf8(JSON.stringify(file))], { type: 'application/json' });
+    }
+
+    /** Returns the number of keys that were new. @param {Blob} file */
+    async import(file) {
+        const { vault, session, tools } = this.#base;
+        const text =
+            file.size <= FILE_BYTES_MAX ? fromUtf8(new Uint8Array(await file.arrayBuffer())) : '';
+        const entries = readKeys(text, session.account);
+        if (!entries)
+            throw new tools.ChatError(
+                'invalid',
+                `This is not a file with the message keys of ${session.account}.`,
+            );
+
+        const count = await vault.locked(() => vault.messageKeys.addMissing(entries));
+        await vault.revision.update((revision) => revision + 1);
+        return count;
+    }
+
+    /**
+     * The link travels beside an empty message, because the user's apps would show a payload as a message that they cannot read.
+     * @param {Connection} connection
+     * @param {import('./empty-messages.js').EmptyMessages} emptyMessages
+     * @param {{id: number, fingerprint: string}} recipient
+     */
+    async send(connection, emptyMessages, { id, fingerprint }) {
+        const { session, tools, vault } = this.#base;
+        /** @param {import('./trust.js').KnownDevice} device */
+        const isDue = (device) =>
+            device.id === id &&
+            device.choice === 'verified' &&
+            fingerprintOf(device.identity) === fingerprint;
+        const device = deviceOf((await vault.people.get(session.account)) ?? { devices: [] }, id);
+        if (!device || !isDue(device))
+            throw new tools.ChatError(
+                'invalid',
+                "Only one of the user's own devices that she has verified gets her history.",
+            );
+
+        const file = await encryptFile(await this.export());
+        const link = file.link(await tools.putFile(session, connection, file));
+        const { key, iv, payload } = await encryptText(link);
+        const element = xml('history', { xmlns: ns.EIDER_CLIENT }, toBase64(payload));
+        if (
+            await emptyMessages.send(connection, session.account, {
+                isDue,
+                content: { key, iv, element },
+            })
+        )
+            return connection.acknowledged();
+
+        await tools.deleteFiles(session, connection, [link]);
+        throw new tools.ChatError('missing-keys', 'The device no longer has these keys.');
+    }
+
+    /**
+     * Stores the link in an empty message from one of the user's trusted devices, if it has one.
+     * @param {Element} stanza
+     * @param {{name: string, key: Bytes, iv: Bytes}} message
+     */
+    async receive(stanza, { name, key, iv }) {
+        const { transfers } = this.#base.vault;
+        const payload = fromBase64(stanza.getChildText('history', ns.EIDER_CLIENT));
+        const link = payload.length > 0 && (await decryptText(key, { iv, payload }));
+        if (!link) return;
+        await transfers.update((all) =>
+            all.some((one) => one.name === name)
+                ? all
+                : [...all, { name, link }].slice(-TRANSFERS_MAX),
+        );
+        this.#job.schedule();
+    }
+
+    /** @param {Connection} connection */
+    async #fetchAll(connection) {
+        const { vault, session, tools } = this.#base;
+        for (const { name, link } of await vault.transfers.load()) {
+            if (!link) continue;
+            this.incoming.set({ state: 'receiving' });
+            const outcome = await this.#fetch(connection, link);
+            await tools.deleteFiles(session, connection, [link]);
+            if (connection.error) throw connection.error;
+            await vault.locked(() =>
+                vault.transfers.update((all) =>
+                    all.map((one) => (one.name === name ? { name } : one)),
+                ),
+            );
+            this.#failures = 0;
+            this.incoming.set(outcome);
+        }
+    }
+
+    /**
+     * It rejects if another attempt should follow.
+     * @param {Connection} connection
+     * @param {string} link
+     * @returns {Promise<HistoryTransfer>}
+     */
+    async #fetch(connection, link) {
+        const { session, tools } = this.#base;
+        try {
+            await this.import(await download(link, { rewrite: session.options.rewriteUploadUrl }));
+            return { state: 'received' };
+        } catch (error) {
+            if (connection.error) throw connection.error;
+            if (++this.#failures < DOWNLOAD_ATTEMPTS)
+                throw new tools.ChatError('download-failed', `${error}`, true);
+            return { state: 'failed' };
+        }
+    }
+}
