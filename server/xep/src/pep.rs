@@ -5,6 +5,7 @@
 //! it sees. A *service* here is an account's bare JID, and a *notice* is a notification with its recipients.
 
 pub mod audience;
+mod group_members;
 mod last_items;
 mod notices;
 pub mod omemo;
@@ -217,6 +218,9 @@ impl Pep {
             self.note_change(&request.to, &request.payload);
         }
         self.send(answer.notices).await;
+        if request.set {
+            self.announce_devices(&request.to, &request.payload).await;
+        }
         Ok(answer.payload)
     }
 
@@ -397,6 +401,7 @@ impl Pep {
             .await?;
         self.note_change(account, pubsub);
         self.send(answer.notices).await;
+        self.announce_devices(account, pubsub).await;
         Ok(())
     }
 

@@ -35,7 +35,8 @@ impl Pep {
         session.last_items.start(session.ended(), async move {
             let sending = async {
                 let services = retry::while_transient(|| pep.services_seen_by(&to)).await?;
-                pep.last_items(services, &to, &nodes).await
+                pep.last_items(services, &to, &nodes).await?;
+                pep.send_members_devices(&to, &nodes).await
             };
             log_failure(sending.await, &to);
         });

@@ -127,7 +127,10 @@ impl Pep {
     }
 
     /// The account's `<list/>`, with the id of its item.
-    async fn device_list(&self, account: &BareJid) -> Result<Option<(String, Element)>, Error> {
+    pub(super) async fn device_list(
+        &self,
+        account: &BareJid,
+    ) -> Result<Option<(String, Element)>, Error> {
         let Some(item) = self.newest_item(account, ns::OMEMO_OLD_DEVICES).await? else {
             return Ok(None);
         };
