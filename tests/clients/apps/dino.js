@@ -5,6 +5,7 @@ import { ROOM, until } from "./family.js";
 
 const APP = ["im.dino.Dino", "/im/dino/Dino"];
 const DATABASE = ".local/share/dino/dino.db";
+const KEYS_DATABASE = ".local/share/dino/omemo.db";
 const [OMEMO, READ, COMPLETE] = [2, 2, 0];
 // What the chats show: the latest version of each text, and the files.
 const TEXTS =
@@ -44,6 +45,12 @@ export async function startDino(account, { encrypts }) {
       ),
     hasText: async (text) =>
       (await sql(`SELECT 1 FROM ${TEXTS} WHERE body LIKE ${quoted(`%${text}%`)}`)).length > 0,
+    blankMessages: async () => (await sql(`SELECT 1 FROM ${TEXTS} WHERE trim(body) = ''`)).length,
+    /** How many of an account's devices it encrypts for. */
+    async devicesOf(address) {
+      const query = `SELECT 1 FROM identity_meta WHERE address_name = ${quoted(address)} AND now_active`;
+      return (await desktop.sql(KEYS_DATABASE, query)).length;
+    },
     /** The names of the photos that it has downloaded. */
     async photos() {
       const files = await sql(`SELECT file_name FROM ${FILES}

@@ -5,7 +5,7 @@ import { startDino } from "./dino.js";
 import { ANNA, BERT, CLARA, ROOM, attach, createFamily, seesPhoto, until } from "./family.js";
 import { startGajim } from "./gajim.js";
 import { startRelay } from "./relay.js";
-import { assertServerLacks } from "./search.js";
+import { assertServerLacks, messageKeysOf } from "./search.js";
 
 const LABEL = "End-to-end encrypted";
 const PLAIN_PHOTO = "[role=log] img[src^=https]";
@@ -121,7 +121,11 @@ await step("the server's files and log have none of those texts and photos", asy
   await bert.say("Public greeting");
   await clara.sees(CHATS, "Public greeting");
   const secrets = /Hello Anna|Come on Sunday|I bring cake|(Dino|Gajim|Anna|Bert) is here/;
-  await assertServerLacks(secrets, { unencrypted: /Public greeting/, account: ANNA });
+  await assertServerLacks(secrets, {
+    unencrypted: /Public greeting/,
+    account: ANNA,
+    keys: await messageKeysOf(anna),
+  });
 });
 await checkWindows();
 await finish();

@@ -93,7 +93,10 @@ await step("a logout at /chat/classic ends the login at /chat too", async () => 
   await shows(juliet.page, ".recent-text", "Good night");
   await click(juliet.page, ".show-profile");
   await logOut(juliet.page);
-  assert.doesNotMatch(await storedData(juliet.page), /token/);
+  const stored = await storedData(juliet.page);
+  assert.doesNotMatch(stored, /token(?!s\\*":\[\])/);
+  // It has not warned of losing the encryption keys of /chat.
+  assert.match(stored, /usedPreKeys/);
   await (await visit(juliet.page)).control("Username");
 });
 await configure([]);

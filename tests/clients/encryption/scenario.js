@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { checkWindows, env, finish, step, watch } from "./browser.js";
 import { MESSAGES, items, login, visit } from "./chat.js";
 import { person, xml } from "./people.js";
-import { CONFIG, assertServerLacks } from "./search.js";
+import { CONFIG, assertServerLacks, messageKeysOf } from "./search.js";
 
 // This file runs as a copy in another directory.
 const { configure, succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
@@ -96,6 +96,23 @@ async function fingerprints(user, list) {
   return found;
 }
 
+async function allowDownloads({ page }) {
+  const destination = {
+    downloadPath: `${env.HOME}/downloads`,
+    browserContextId: page.browserContext().id,
+  };
+  const devtools = await page.browser().target().createCDPSession();
+  await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", ...destination });
+}
+
+async function downloaded(pattern) {
+  const saved = () =>
+    readdirSync(env.HOME, { recursive: true }).find(
+      (name) => name.startsWith("downloads/") && pattern.test(name),
+    );
+  return `${env.HOME}/${await until("the file is saved", saved)}`;
+}
+
 const app = startApp();
 const photo = `${env.HOME}/Secret name.png`;
 writeFileSync(photo, PICTURE);
@@ -116,6 +133,7 @@ await step("a trusted login loads the encryption, and shows the app's fingerprin
   await anna.press("Chat options", "Encryption");
   await anna.sees(items("Bert"), fingerprint, "Trusted");
   await anna.sees(items("Your devices"), "This browser");
+  await anna.control("Turn on encryption");
   await anna.press("It matches");
   await anna.sees(items("Bert"), fingerprint, "Verified");
   await anna.inspect("encryption-devices");
@@ -127,6 +145,7 @@ await step(
     app.write(ANNA, "Secret question");
     await anna.reads("Secret question", LOCK);
     await anna.sees('textarea[placeholder="Encrypted message"]');
+    await anna.reads("Public greeting", "Not encrypted");
     await anna.onMessage("Secret question", "Reply");
     await anna.say("Secret answer");
     await app.reads("> Secret question\nSecret answer");
@@ -147,18 +166,11 @@ await step(
   },
 );
 await step("an encrypted photo opens in the viewer, and is saved decrypted", async () => {
-  const destination = {
-    downloadPath: `${env.HOME}/downloads`,
-    browserContextId: anna.page.browserContext().id,
-  };
-  const devtools = await anna.page.browser().target().createCDPSession();
-  await devtools.send("Browser.setDownloadBehavior", { behavior: "allow", ...destination });
+  await allowDownloads(anna);
   await (await anna.sees(`${MESSAGES} button.frame`)).evaluate((frame) => frame.click());
   await showsPictures(anna, "dialog", 1);
   await anna.press("Download", "Close");
-  const saved = () =>
-    readdirSync(env.HOME, { recursive: true }).find((name) => /^downloads\/.*\.png$/.test(name));
-  assert(readFileSync(`${env.HOME}/${await until("the file is saved", saved)}`).includes(PICTURE));
+  assert(readFileSync(await downloaded(/\.png$/)).includes(PICTURE));
 });
 await step("a reaction, and forwarding to an unencrypted chat, need her consent", async () => {
   await anna.onMessage("Secret question", "👍");
@@ -173,7 +185,10 @@ await step("a reaction, and forwarding to an unencrypted chat, need her consent"
   await anna.sees("p", "the chat “Family” is not");
   await anna.press("Cancel", "Close");
   await anna.press("Search this chat");
-  await anna.sees("small", "does not find encrypted messages");
+  await anna.sees("small", "The server does not see your words");
+  await anna.fill("Search", "question");
+  await anna.sees(items("Messages"), "Secret question");
+  await anna.inspect("encryption-search");
   await anna.press("Close");
 });
 await step(
@@ -246,6 +261,56 @@ await step(
     );
   },
 );
+await step(
+  "her second browser gets the history after she has compared its fingerprint",
+  async () => {
+    const second = await login(ANNA);
+    await second.open("Bert");
+    await second.reads("cannot read what was sent before you logged in");
+    await second.lacks(MESSAGES, "Secret");
+    await second.inspect("encryption-unreadable");
+    await second.press("Get earlier messages");
+    await second.sees(".fingerprint code");
+    await second.inspect("encryption-get-history");
+    const [shown] = await second.texts(".fingerprint code");
+
+    await anna.control("Send my history");
+    await anna.inspect("encryption-own-notice");
+    await anna.press("Send my history");
+    await anna.sees(".fingerprint", "Web chat", shown);
+    await anna.inspect("encryption-send-history");
+    await anna.press("It matches, send");
+    await second.reads("Secret edit", LOCK);
+    await showsPhotos(second, 2);
+    await second.press(LOCK);
+    await second.sees(items("Your devices"), "Web chat", "Last used: Today");
+    await second.inspect("encryption-own-devices");
+    await second.press("Close");
+
+    await allowDownloads(second);
+    await second.press("Menu", "Log out", "Save keys as a file");
+    const file = await downloaded(/message-keys\.json$/);
+    await second.inspect("encryption-logout");
+    await second.press("Cancel");
+    await second.logOut();
+    await second.logIn(ANNA);
+    await second.open("Bert");
+    await second.press("Get earlier messages");
+    await second.chooseFile("Load keys from a file", file);
+    await second.reads("Secret edit", LOCK);
+
+    // Another account's logout leaves her keys alone.
+    await second.page.evaluate(() => localStorage.removeItem("eiderAccount"));
+    await visit(second.page);
+    await second.logIn(BERT);
+    await second.logOut();
+    await second.logIn(ANNA);
+    await second.open("Bert");
+    await second.reads("Secret edit", LOCK);
+    await second.logOut();
+    await second.page.close();
+  },
+);
 await step("a logout warns, and removes the browser's keys from the server", async () => {
   await bert.press("Menu", "Log out");
   await bert.sees("p", "never read your earlier encrypted messages again");
@@ -277,6 +342,8 @@ await step(
     const tab = await visit(page);
     await tab.open("Bert");
     await tab.reads("Encryption could not start");
+    await tab.sees("[role=status]", "Your other chats still work");
+    await tab.inspect("encryption-failed");
     await tab.say("Secret that she keeps");
     await tab.sees("p", "this browser cannot encrypt");
     await tab.press("Cancel");
@@ -304,6 +371,9 @@ await step(
     await anna.reads("Public decision", "Sent");
     await anna.lacks(MESSAGES, "Public decision", LOCK);
     await anna.press("Chat options", "Encryption", "Trust", "Turn on encryption");
+    await anna.sees("p", "The search across chats will not find them");
+    await anna.inspect("encryption-turn-on");
+    await anna.press("Turn on encryption");
     await anna.sees(items("Bert"), "Trusted");
     await anna.press("Close");
   },
@@ -329,7 +399,11 @@ await step("the server's files and log have none of the encrypted texts", async 
     app.lines.filter((line) => line.error),
     [],
   );
-  await assertServerLacks(/Secret( |%20)/, { unencrypted: /Public greeting/, account: ANNA });
+  await assertServerLacks(/Secret( |%20)/, {
+    unencrypted: /Public greeting/,
+    account: ANNA,
+    keys: await messageKeysOf(anna),
+  });
 });
 await step(
   "when the host turns encryption off, her browser withdraws its keys and says what app users must do",

@@ -2,6 +2,7 @@
 
 import { createChat } from '../../client/index.js';
 import { SOCKET_URL } from '../state/settings.js';
+import { completed, openExisting } from './stored.js';
 
 const DATABASE = 'converse-persistent';
 /** The OMEMO keys and settings, and the state of the box "This is a trusted device". */
@@ -37,13 +38,7 @@ export async function logOutOfClassic() {
 }
 
 async function clearDatabase() {
-    /** @type {IDBDatabase | undefined} */
-    const database = await new Promise((resolve) => {
-        const request = indexedDB.open(DATABASE);
-        request.onupgradeneeded = () => request.transaction?.abort();
-        request.onsuccess = () => resolve(request.result);
-        request.onerror = () => resolve(undefined);
-    });
+    const database = await openExisting(DATABASE);
     if (!database) return;
     await Promise.all([...database.objectStoreNames].map((name) => clearTable(database, name)));
     database.close();
@@ -56,8 +51,5 @@ function clearTable(database, name) {
     const keys = table.getAllKeys();
     keys.onsuccess = () =>
         keys.result.filter((key) => !KEPT.test(String(key))).forEach((key) => table.delete(key));
-    return new Promise((resolve, reject) => {
-        transaction.oncomplete = resolve;
-        transaction.onabort = () => reject(transaction.error);
-    });
+    return completed(transaction);
 }

@@ -11,6 +11,7 @@ import { forgetEmoji } from '../ui/emoji.js';
 import { attempt } from '../ui/toast.js';
 import { classicLogin, forgetClassicLogin, logOutOfClassic } from './classic.js';
 import { DEVICE } from './device.js';
+import { DATABASE, forgetLogins } from './stored.js';
 
 /** @import { Chat, Options, Status } from '../../client/api.js' */
 
@@ -18,7 +19,6 @@ import { DEVICE } from './device.js';
 
 const ACCOUNT = 'eiderAccount';
 const UNTRUSTED = 'eiderUntrusted';
-const DATABASE = 'eider-chat';
 const JOIN_ATTEMPTS_MAX = 5;
 
 /** The address whose login the server has ended. */
@@ -134,6 +134,8 @@ async function joinWhenOnline(chat, room) {
 }
 
 export async function logOut() {
+    // An untrusted login has not warned of the keys that an earlier, trusted one has left.
+    const owner = session.get()?.isTrusted ? client().address : undefined;
     isLoggingOut = true;
     forgetEmoji();
     localStorage.removeItem(ACCOUNT);
@@ -143,11 +145,7 @@ export async function logOut() {
         unsubscribeFromPush(),
         navigator.clearAppBadge?.(),
     ]);
-    forgetEncryption();
-    // This also removes what the logins of other accounts have left.
-    await new Promise((resolve) => {
-        const request = indexedDB.deleteDatabase(DATABASE);
-        request.onsuccess = request.onerror = resolve;
-    });
+    const hasOtherKeys = await forgetLogins(owner).catch(() => true);
+    if (!hasOtherKeys) forgetEncryption();
     location.replace(location.pathname);
 }

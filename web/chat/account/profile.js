@@ -1,7 +1,7 @@
 // The user's own profile, and the way out.
 
 import { encryptionItem } from '../encryption/signs.js';
-import { mayLoseMessages } from '../encryption/state.js';
+import { encryption, hasKeys, mayLoseMessages } from '../encryption/state.js';
 import { PushOffer } from '../notifications/push.js';
 import { unblock } from '../people/blocking.js';
 import { Person, ProfileCard } from '../people/person.js';
@@ -12,7 +12,8 @@ import { client } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, texts } from '../texts/texts.js';
 import { ActionRow } from '../ui/basics.js';
-import { confirmAction, showDialog } from '../ui/dialog.js';
+import { showDialog } from '../ui/dialog.js';
+import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
 import { logOut } from './login.js';
@@ -31,7 +32,20 @@ export function confirmLogout() {
         count > 0 && fill(texts.logOutUnsent, { count }),
         mayLoseMessages() && texts.logOutEncrypted,
     ];
-    confirmAction(texts.logOut, losses.filter(Boolean).join(' ') || texts.logOutHint, logOut);
+    const consequences = [
+        losses.filter(Boolean).join(' ') || texts.logOutHint,
+        hasKeys() && !mayLoseMessages() && texts.logOutKeys,
+    ];
+    const { loaded } = encryption.get();
+    showDialog(
+        texts.logOut,
+        (close) => html`
+            <${Form} action=${texts.logOut} isDanger onCancel=${close} onSubmit=${logOut}>
+                <p>${consequences.filter(Boolean).join(' ')}</p>
+                ${loaded && mayLoseMessages() && html`<${loaded.SaveHistory} />`}
+            <//>
+        `,
+    );
 }
 
 /** @param {Profile} changes */

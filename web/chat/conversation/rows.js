@@ -1,5 +1,7 @@
 // Arranges messages as rows: lines for days and unread messages, albums, and bubbles with their captions.
 
+import { isExplainedBy } from '../encryption/signs.js';
+import { isEncrypted } from '../encryption/state.js';
 import { EventLine } from '../groups/events.js';
 import { Bubble } from '../messages/bubble.js';
 import { captionOf, filesOf, isOwnPhoto, mediaOf, ratioOf } from '../messages/media.js';
@@ -35,6 +37,8 @@ function isSameRun(previous, { isOwn, nickname, sender, time }) {
 function isTile(message) {
     if (!message?.file || message.text || message.replyTo || message.error || message.isForwarded)
         return false;
+    // A tile has no room for the mark of an unencrypted message.
+    if (!message.encryption && isEncrypted(message.conversation)) return false;
     const { file } = message;
     return (
         filesOf(message).length === 1 &&
@@ -97,14 +101,15 @@ export function rows(messages, { start, end }, firstUnread, shared) {
         .slice(first, end)
         .filter(({ retracted, event }) => !retracted && !event)
         .at(-1);
-    /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] */
-    function bubble(message, isFirst, caption) {
+    /** @param {Message} message @param {boolean} isFirst @param {Message} [caption] @param {Message} [next] */
+    function bubble(message, isFirst, caption, next) {
         const original =
             message.replyTo?.key && messages.find(({ key }) => key === message.replyTo?.key);
         return html`
             <${Bubble}
                 key=${message.key}
                 originalCaption=${original && captionOf(original, messages)?.text}
+                isExplainedBelow=${isExplainedBy(message, next)}
                 isTabStop=${(caption ?? message) === tabStop}
                 ...${{ message, caption, original, isFirst, ...shared }}
             />
@@ -131,7 +136,7 @@ export function rows(messages, { start, end }, firstUnread, shared) {
         if (message.event) {
             views.push(html`<${EventLine} key=${key} message=${message} />`);
         } else if (tiles.length === 1) {
-            views.push(bubble(message, isFirst, caption));
+            views.push(bubble(message, isFirst, caption, messages[next]));
         } else {
             views.push(html`
                 <div key="album ${key}" class=${classes('album', { own: isOwn, first: isFirst })}>

@@ -1,18 +1,21 @@
-// The dialog in which the user compares fingerprints, chooses which devices to trust, and turns a chat's encryption off.
+// The dialog in which the user compares fingerprints, chooses which devices to trust, and turns a chat's encryption on or off.
 
 import { accountUrl } from '../account/profile.js';
 import { useLive, useLoaded } from '../state/live.js';
 import { membersOf } from '../state/members.js';
 import { client } from '../state/session.js';
 import { explain } from '../texts/errors.js';
-import { texts } from '../texts/texts.js';
+import { fill, texts } from '../texts/texts.js';
+import { dayName } from '../texts/time.js';
 import { ActionRow, classes, Spinner } from '../ui/basics.js';
 import { confirmAction, showDialog } from '../ui/dialog.js';
+import { Form } from '../ui/form.js';
 import { attempt } from '../ui/toast.js';
 import { html, useState } from '../vendor/preact.js';
+import { confirmSendHistory, showGetHistory } from './history.js';
 import { checkKeys } from './missing-keys.js';
 import { keys, nameIn, peopleIn } from './people.js';
-import { encryptionOf, isEncrypted, useEncryption } from './state.js';
+import { isEncrypted, useEncryption } from './state.js';
 
 /** @import { Device, Trust } from '../../client/omemo.js' */
 
@@ -42,21 +45,30 @@ function Overview({ chat, only }) {
             <small>${texts.newBrowserHint}</small>
             <small>${texts.compareHint}</small>
         </div>
+        ${chat && !only && html`<div class="section"><${Switch} chat=${chat} /></div>`}
         ${people.map(
             (person) => html`
             <${PersonDevices} key=${person} chat=${chat} person=${person} startsOpen=${people.length <= OPEN_PEOPLE_MAX} />
         `,
         )}
         <div class="section">
+            <${ActionRow} icon="Download" label=${texts.getHistory} onClick=${showGetHistory} />
             <${ActionRow} icon="KeyRound" label=${texts.removeOldKeys} href=${accountUrl()} target="_blank" />
-            ${chat && encryptionOf(chat) && html`<${Switch} chat=${chat} />`}
         </div>
     `;
 }
 
 /** @param {{chat: string}} props */
 function Switch({ chat }) {
-    const turnOn = () => attempt(keys().setEncrypted(chat, true));
+    const turnOn = () =>
+        showDialog(
+            texts.turnOn,
+            (close) => html`
+                <${Form} action=${texts.turnOn} onCancel=${close} onSubmit=${() => keys().setEncrypted(chat, true).then(close)}>
+                    <p>${texts.turnOnHint}</p>
+                <//>
+            `,
+        );
     const turnOff = () =>
         confirmAction(texts.turnOff, texts.turnOffHint, () => keys().setEncrypted(chat, false));
     if (isEncrypted(chat))
@@ -86,10 +98,12 @@ function DeviceList({ chat, person, name }) {
         [choices, state, useLive(keys().device)?.id],
     );
 
+    const reload = () => setChoices((count) => count + 1);
+
     /** @param {Device} device @param {Exclude<Trust, 'changed'>} trust */
     async function choose(device, trust) {
         await attempt(keys().setTrust(person, device, trust));
-        setChoices((count) => count + 1);
+        reload();
         if (chat && isEncrypted(chat)) await checkKeys(chat);
     }
 
@@ -98,20 +112,34 @@ function DeviceList({ chat, person, name }) {
     if (devices.length === 0) return html`<p>${texts.noKeys}</p>`;
     return html`
         <ul aria-label=${name}>
-            ${devices.map((device) => html`<${DeviceRow} key=${device.id} device=${device} onChoose=${choose} />`)}
+            ${devices.map(
+                (device) => html`
+                <${DeviceRow} key=${device.id} device=${device} onChoose=${choose} onVerified=${reload} />
+            `,
+            )}
         </ul>
     `;
 }
 
-/** @param {{device: Device, onChoose(device: Device, trust: Exclude<Trust, 'changed'>): void}} props */
-function DeviceRow({ device, onChoose }) {
-    const { fingerprint, trust, isThisDevice } = device;
+/** @param {{device: Device, onChoose(device: Device, trust: Exclude<Trust, 'changed'>): void, onVerified(): void}} props */
+function DeviceRow({ device, onChoose, onVerified }) {
+    const { fingerprint, trust, isThisDevice, name, lastUsed, takesHistory } = device;
+    const sendHistory = () => confirmSendHistory(device, onVerified);
     const isRefused = trust === 'distrusted' || trust === 'changed';
     /** @param {string} label @param {Exclude<Trust, 'changed'>} choice */
     const button = (label, choice) =>
         html`<button class="link" onClick=${() => onChoose(device, choice)}>${label}</button>`;
     return html`
         <li>
+            ${
+                'name' in device &&
+                html`
+                <div class="device-name">
+                    <bdi>${name ?? texts.otherApp}</bdi>
+                    ${lastUsed && !isThisDevice && html`<small>${fill(texts.lastUsed, { day: dayName(lastUsed) })}</small>`}
+                </div>
+            `
+            }
             <code>${fingerprint}</code>
             <div class="device-trust">
                 <span class=${classes('chip', { warning: isRefused })}>
@@ -123,6 +151,7 @@ function DeviceRow({ device, onChoose }) {
                     ${trust !== 'verified' && button(texts.verifyKey, 'verified')}
                     ${trust === 'distrusted' && button(texts.trustKey, 'trusted')}
                     ${!isRefused && button(texts.distrustKey, 'distrusted')}
+                    ${takesHistory && !isRefused && html`<button class="link" onClick=${sendHistory}>${texts.sendHistory}</button>`}
                 `
                 }
             </div>

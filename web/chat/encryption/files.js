@@ -1,6 +1,10 @@
 // Encrypted files. Their link has the key, so the page shows and saves only a decrypted copy.
 
+import { liveValue } from '../state/live.js';
 import { perAddress } from '../state/session.js';
+import { isOwnSite } from '../state/settings.js';
+import { ExplainedError } from '../texts/errors.js';
+import { texts } from '../texts/texts.js';
 import { html, useLayoutEffect, useState } from '../vendor/preact.js';
 import { encryption } from './state.js';
 
@@ -12,6 +16,11 @@ const copyOf = perAddress(
         }),
 );
 
+/** By link, the download that is running. */
+export const downloadOf = perAddress(() =>
+    liveValue(/** @type {{percent: number, total?: number} | undefined} */ (undefined)),
+);
+
 /** @param {string | undefined} url */
 export const isEncryptedUrl = (url) => /^aesgcm:/i.test(url ?? '');
 
@@ -19,7 +28,20 @@ export const isEncryptedUrl = (url) => /^aesgcm:/i.test(url ?? '');
 export async function decryptedFile(link, signal) {
     const { omemo } = encryption.get();
     if (!omemo) throw new Error('This browser cannot decrypt files.');
-    return omemo.download(link, { signal });
+    const download = downloadOf(link);
+    /** @param {number} received @param {number} [total] */
+    function onProgress(received, total) {
+        const percent = total ? Math.floor((100 * received) / total) : 0;
+        if (percent !== download.get()?.percent) download.set({ percent, total });
+    }
+    try {
+        return await omemo.download(link, { signal, onProgress });
+    } catch (error) {
+        // A browser does not tell a missing CORS header from another failure.
+        throw isOwnSite(link) ? error : new ExplainedError(texts.siteRefuses);
+    } finally {
+        download.set(undefined);
+    }
 }
 
 /** @param {string} link */

@@ -2,7 +2,18 @@
 
 import { omemo } from '../../client/omemo/index.js';
 import { showEncryption } from './devices.js';
+import { announceTransfer, SaveHistory, showGetHistory } from './history.js';
 import { askAboutMissingKeys, checkKeys, MissingKeys } from './missing-keys.js';
 import { DeviceNotices } from './notices.js';
 
-export { askAboutMissingKeys, checkKeys, DeviceNotices, MissingKeys, omemo, showEncryption };
+export {
+    announceTransfer,
+    SaveHistory,
+    showGetHistory,
+    askAboutMissingKeys,
+    checkKeys,
+    DeviceNotices,
+    MissingKeys,
+    omemo,
+    showEncryption,
+};

@@ -12,7 +12,8 @@ import { ask } from './consent.js';
 import { keys, nameIn } from './people.js';
 import { encryptionOf } from './state.js';
 
-/** @typedef {{people: string[], isImpossible?: boolean}} Gap It is impossible in a group that has become public or anonymous. */
+/** @typedef {{people: string[], unreachable?: string[], isImpossible?: boolean}} Gap
+ * It is impossible in a group that has become public or anonymous. */
 
 const gapOf = perAddress(() => liveValue(/** @type {Gap} */ ({ people: [] })));
 
@@ -20,9 +21,12 @@ const gapOf = perAddress(() => liveValue(/** @type {Gap} */ ({ people: [] })));
 export async function checkKeys(address) {
     const gap = gapOf(address);
     try {
-        gap.set({ people: await keys().withoutKeys(address) });
+        const missing = await keys().missingKeys(address);
+        const unreachable = missing.filter((one) => one.isUnreachable).map((one) => one.address);
+        gap.set({ people: missing.map((one) => one.address), unreachable });
     } catch (error) {
-        if (codeOf(error) === 'cannot-encrypt') gap.set({ people: [], isImpossible: true });
+        if (codeOf(error) === 'cannot-encrypt' && !keys().problem.get())
+            gap.set({ people: [], isImpossible: true });
         else console.warn(error);
     }
 }
@@ -38,11 +42,19 @@ function needsDecision(address) {
 
 /** @param {string} address */
 function describe(address) {
-    const { people, isImpossible } = gapOf(address).get();
-    const names = new Intl.ListFormat(LOCALE).format(
-        people.map((person) => nameIn(address, person)),
-    );
-    return isImpossible ? texts.cannotEncrypt : fill(texts.withoutKeys, { names });
+    const { people, unreachable = [], isImpossible } = gapOf(address).get();
+    if (isImpossible) return texts.cannotEncrypt;
+    /** @param {string} text @param {string[]} named */
+    function about(text, named) {
+        const names = new Intl.ListFormat(LOCALE).format(
+            named.map((person) => nameIn(address, person)),
+        );
+        return named.length > 0 ? fill(text, { names }) : [];
+    }
+    const keyless = people.filter((person) => !unreachable.includes(person));
+    return [about(texts.withoutKeys, keyless), about(texts.keysUnreachable, unreachable)]
+        .flat()
+        .join(' ');
 }
 
 /** @param {{address: string}} props */
@@ -68,7 +80,7 @@ export function MissingKeys({ address }) {
 
 /** @param {{address: string, mayTurnOff: boolean, agree(): void, close(): void}} props */
 function Decision({ address, mayTurnOff, agree, close }) {
-    const { people, isImpossible } = useLive(gapOf(address));
+    const { people, unreachable, isImpossible } = useLive(gapOf(address));
     // The keys may have appeared since the last look.
     useLayoutEffect(() => void checkKeys(address), []);
     useLayoutEffect(() => void (needsDecision(address) || agree()), [people]);
@@ -77,7 +89,7 @@ function Decision({ address, mayTurnOff, agree, close }) {
     const leaveOut = () => keys().leaveOut(address, people).then(agree);
     const explanation = html`
         <p>${describe(address)}</p>
-        ${!isImpossible && html`<small>${texts.withoutKeysHint}</small>`}
+        ${!isImpossible && people.length !== unreachable?.length && html`<small>${texts.withoutKeysHint}</small>`}
     `;
     if (summaryOf(address).isGroup && !isImpossible) {
         return html`

@@ -8,17 +8,23 @@ import { classes, IconButton } from '../ui/basics.js';
 import { attempt } from '../ui/toast.js';
 import { html } from '../vendor/preact.js';
 import { showEncryption } from './devices.js';
+import { HistoryOffer } from './history.js';
 import { keys, nameIn, peopleIn } from './people.js';
 
-/** One at a time, so that they do not cover the chat. A changed key comes first. @param {{address: string}} props */
+/**
+ * One at a time, so that they do not cover the chat. A changed key comes first, and then the user's own device.
+ * @param {{address: string}} props
+ */
 export function DeviceNotices({ address }) {
     useLive(membersOf(address));
     const people = peopleIn(address);
     const notices = useLive(keys().notices).filter(({ person }) => people.includes(person));
-    const notice = notices.find(({ type }) => type === 'changed-key') ?? notices.at(0);
+    const newestOwn = notices.filter(({ person }) => person === client().address).at(-1);
+    const notice = notices.find(({ type }) => type === 'changed-key') ?? newestOwn ?? notices.at(0);
     if (!notice) return null;
 
-    const { person, type } = notice;
+    const { person, type, device } = notice;
+    const isOwn = person === client().address;
     const isChanged = type === 'changed-key';
     const own = isChanged ? texts.ownChangedKey : texts.ownNewDevice;
     const others = fill(isChanged ? texts.changedKey : texts.newDevice, {
@@ -26,8 +32,11 @@ export function DeviceNotices({ address }) {
     });
     return html`
         <div class=${classes('note', { warning: isChanged })} role="status">
-            <p>${person === client().address ? own : others}</p>
-            <button class="link" onClick=${() => showEncryption(address, person)}>${texts.showDevices}</button>
+            <div class="device-notice">
+                <p>${isOwn ? own : others}</p>
+                ${isOwn && !isChanged && html`<${HistoryOffer} id=${device} />`}
+                <button class="link" onClick=${() => showEncryption(address, person)}>${texts.showDevices}</button>
+            </div>
             <${IconButton} icon="X" label=${texts.close} onClick=${() => attempt(keys().dismiss(person))} />
         </div>
     `;

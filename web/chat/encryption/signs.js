@@ -1,26 +1,65 @@
 // How the rest of the page shows that something is encrypted, or cannot be.
 
+import { newestTimeline } from '../conversation/timelines.js';
 import { summaryOf } from '../state/session.js';
 import { serverSettings } from '../state/settings.js';
 import { texts } from '../texts/texts.js';
 import { Icon, IconButton } from '../ui/basics.js';
 import { html } from '../vendor/preact.js';
 import { othersEncrypt } from './consent.js';
-import { encryptedChats, encryption, encryptionOf, isEncrypted, useEncryption } from './state.js';
+import {
+    encryptedChats,
+    encryption,
+    encryptionOf,
+    isEncrypted,
+    useEncryption,
+    wasEncrypted,
+} from './state.js';
 
 /** @import { Message } from '../../client/api.js' */
 
 /** Why this browser cannot read a message, and what helps. @param {Message} message */
-export function whyUnreadable(message) {
-    const { obstacle } = encryption.get();
+function whyUnreadable(message) {
+    const { obstacle, hasFailed } = encryption.get();
     if (obstacle === 'off')
         return serverSettings.omemo ? texts.unreadableClassic : texts.unreadableOff;
     if (obstacle)
         return obstacle === 'untrusted' ? texts.unreadableUntrusted : texts.unreadableUnavailable;
     if (!message.encryption) return texts.unreadable;
-    return message.encryption.problem === 'failed'
-        ? texts.unreadableFailed
-        : texts.unreadableEarlier;
+    if (hasFailed) return texts.unreadableUnavailable;
+    if (message.encryption.problem === 'failed') return texts.unreadableFailed;
+    return message.encryption.isEarlier ? texts.unreadableEarlier : texts.unreadableLeftOut;
+}
+
+/** Whether the next bubble has the same explanation. @param {Message} message @param {Message | undefined} next */
+export const isExplainedBy = (message, next) =>
+    [message, next].every((one) => one?.unsupported === 'encrypted') &&
+    whyUnreadable(message) === whyUnreadable(next ?? message);
+
+/** @param {{message: Message}} props */
+export function UnreadableHint({ message }) {
+    const { loaded, obstacle } = useEncryption();
+    const mayGet = !obstacle && message.encryption?.problem === 'not-for-this-device';
+    return html`
+        <small>${whyUnreadable(message)}</small>
+        ${loaded && mayGet && html`<button class="link" onClick=${loaded.showGetHistory}>${texts.getHistory}</button>`}
+    `;
+}
+
+/** The server could have written such a message. @param {{message: Message}} props */
+export function UnencryptedMark({ message }) {
+    useEncryption();
+    const { conversation, retracted, unsupported } = message;
+    if (message.encryption || retracted || unsupported || !isEncrypted(conversation)) return null;
+    return html`<small class="unencrypted"><${Icon} name="CircleAlert" />${texts.unencryptedMessage}</small>`;
+}
+
+export function EncryptionFailure() {
+    const { hasFailed } = useEncryption();
+    return (
+        hasFailed &&
+        html`<div class="note warning encryption-failure" role="status"><p>${texts.encryptionFailed}</p></div>`
+    );
 }
 
 /** @param {{message: Message}} props */
@@ -81,11 +120,23 @@ export function encryptionItem(address) {
     return { icon: 'Lock', label: texts.encryption, run: () => loaded.showEncryption(address) };
 }
 
+/** Whether the words of a search must stay in this browser, even if that has no keys. @param {string} address */
+export const searchesHere = (address) =>
+    Boolean(encryptionOf(address)) ||
+    wasEncrypted(address) ||
+    othersEncrypt(address, newestTimeline(address).get().messages);
+
 /** @param {{address?: string}} props Without an address, the search covers all chats. */
 export function SearchNote({ address }) {
     useEncryption();
-    const isIncomplete = address ? encryptionOf(address) : encryptedChats().get().length > 0;
-    return isIncomplete && html`<small class="search-note">${texts.notSearched}</small>`;
+    if (address)
+        return (
+            searchesHere(address) && html`<small class="search-note">${texts.searchedHere}</small>`
+        );
+    return (
+        encryptedChats().get().length > 0 &&
+        html`<small class="search-note">${texts.notSearched}</small>`
+    );
 }
 
 /** The administrators have only the encrypted form. @param {{message: Message}} props */

@@ -1,6 +1,7 @@
 // Starts end-to-end encryption for a login, and tells which chats use it. index.js and its imports load on demand.
 
 import { liveValue, useLive } from '../state/live.js';
+import { session } from '../state/session.js';
 import { serverSettings, settingsLoaded } from '../state/settings.js';
 
 /** @import { EncryptedConversation, Omemo } from '../../client/omemo.js' */
@@ -10,32 +11,41 @@ import { serverSettings, settingsLoaded } from '../state/settings.js';
  * @property {'off' | 'untrusted' | 'unavailable'} [obstacle] Why this browser encrypts nothing. `off` is the host's choice.
  * @property {Omemo} [omemo] With `off`, it still reads earlier messages.
  * @property {typeof import('./index.js')} [loaded]
+ * @property {boolean} [hasFailed] The script could not be loaded, or the library reports a problem.
  */
 
 const HAS_KEYS = 'eiderHasKeys';
 /** A copy of the library's list, for a tab that cannot load the library. */
 const ENCRYPTED_CHATS = 'eiderEncryptedChats';
+/** The connection waits for the script, which must not keep the user from her other chats. */
+const LOAD_MS = 20_000;
 const NONE = liveValue(/** @type {readonly EncryptedConversation[]} */ ([]));
 
 export const encryption = liveValue(/** @type {EncryptionState} */ ({}));
 let logins = 0;
 
+/** @returns {Promise<never>} */
+const timeOut = () =>
+    new Promise((_, reject) =>
+        setTimeout(reject, LOAD_MS, new Error('The script takes too long to load.')),
+    );
+
 /** @param {boolean} isTrusted @returns {Promise<EncryptionState>} */
 async function load(isTrusted) {
     await settingsLoaded;
-    const hasKeys = isTrusted && localStorage.getItem(HAS_KEYS) !== null;
+    const hadKeys = isTrusted && localStorage.getItem(HAS_KEYS) !== null;
     const isOff = serverSettings.encryption === false;
-    if (isOff && !hasKeys) return { obstacle: 'off' };
+    if (isOff && !hadKeys) return { obstacle: 'off' };
     if (!isTrusted) return { obstacle: 'untrusted' };
     // Without the server's settings, only a browser that has keys knows that the host allows them.
-    if (!(serverSettings.encryption || hasKeys) || !globalThis.WebAssembly || !crypto.subtle)
+    if (!(serverSettings.encryption || hadKeys) || !globalThis.WebAssembly || !crypto.subtle)
         return { obstacle: 'unavailable' };
     try {
-        const loaded = await import('./index.js');
+        const loaded = await Promise.race([import('./index.js'), timeOut()]);
         return { loaded, omemo: loaded.omemo({ isOff }), obstacle: isOff ? 'off' : undefined };
     } catch (error) {
         console.warn('The page runs without encryption.', error);
-        return { obstacle: isOff ? 'off' : 'unavailable' };
+        return { obstacle: isOff ? 'off' : 'unavailable', hasFailed: !isOff };
     }
 }
 
@@ -45,7 +55,11 @@ export async function startEncryption(isTrusted) {
     const state = await load(isTrusted);
     if (login === logins) encryption.set(state);
 
-    const { omemo } = state;
+    const { omemo, loaded } = state;
+    omemo?.problem.subscribe(
+        (problem) => login === logins && encryption.set({ ...state, hasFailed: Boolean(problem) }),
+    );
+    omemo?.incomingHistory.subscribe((transfer) => loaded?.announceTransfer(transfer));
     omemo?.device.subscribe((device) => device && localStorage.setItem(HAS_KEYS, 'true'));
     omemo?.conversations.subscribe(rememberChats);
     // Firefox asks the user, so this waits until there is something to lose.
@@ -76,11 +90,14 @@ export function forgetEncryption() {
 /** The chats that are or were encrypted. */
 export const encryptedChats = () => encryption.get().omemo?.conversations ?? NONE;
 
+/** Whether this login may have keys, which a logout deletes. */
+export const hasKeys = () =>
+    Boolean(session.get()?.isTrusted) && localStorage.getItem(HAS_KEYS) !== null;
+
 /** Whether a logout would lose messages. While its keys are not open, a browser cannot rule that out. */
 export function mayLoseMessages() {
-    const { omemo, obstacle } = encryption.get();
-    if (omemo || obstacle === 'untrusted') return encryptedChats().get().length > 0;
-    return localStorage.getItem(HAS_KEYS) !== null;
+    const { omemo, hasFailed } = encryption.get();
+    return encryptedChats().get().length > 0 || (hasKeys() && (!omemo || Boolean(hasFailed)));
 }
 
 /** @param {string} address */

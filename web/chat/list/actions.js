@@ -18,7 +18,7 @@ export function chatActions(summary) {
     const closeIfOpen = () => route.get().address === address && closeChat();
 
     async function markRead() {
-        if (latest) conversation.markRead(latest);
+        if (latest) conversation.markRead(latest, { includesUnreadable: true });
         if (markedUnread) await conversation.setFlags({ markedUnread: false });
     }
 

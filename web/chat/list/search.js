@@ -1,6 +1,6 @@
 // Search results: chats and people by name, and messages by their words.
 
-import { SearchNote } from '../encryption/signs.js';
+import { searchesHere, SearchNote } from '../encryption/signs.js';
 import { previewOf } from '../messages/preview.js';
 import { PeopleList, SEARCH_DELAY_MS, usePeople } from '../people/finder.js';
 import { useLive, useLoaded } from '../state/live.js';
@@ -25,7 +25,11 @@ const LEAD = 16;
 
 /** @param {string} query @param {string} [conversation] */
 function useMessages(query, conversation) {
-    const search = async () => (query ? client().search(query, { conversation }) : []);
+    const options = () => ({
+        conversation,
+        onDevice: conversation ? searchesHere(conversation) : false,
+    });
+    const search = async () => (query ? client().search(query, options()) : []);
     const [retractions, setRetractions] = useState(0);
     useLayoutEffect(() => client().onRetraction(() => setRetractions((count) => count + 1)), []);
     const { value = [], ...progress } = useLoaded(search, [query, retractions], SEARCH_DELAY_MS);

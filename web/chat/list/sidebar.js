@@ -1,6 +1,7 @@
 // The pane with the search field and the list of chats.
 
 import { accountUrl, confirmLogout, showOwnProfile } from '../account/profile.js';
+import { EncryptionFailure } from '../encryption/signs.js';
 import { showNewGroup } from '../groups/forms.js';
 import { PushOffer } from '../notifications/push.js';
 import { PeopleList } from '../people/finder.js';
@@ -58,6 +59,7 @@ export function Sidebar() {
             </div>
             <${SearchField} label=${texts.search} value=${query} onChange=${setQuery} />
             <${ConnectionNotice} />
+            <${EncryptionFailure} />
             <div class="sidebar-content">
                 ${
                     query.trim()

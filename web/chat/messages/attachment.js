@@ -1,7 +1,7 @@
 // Photos, videos and files. A frame has its size from the start, so that nothing moves when it loads.
 
-import { isEncryptedUrl, useSource } from '../encryption/files.js';
-import { useLive } from '../state/live.js';
+import { downloadOf, isEncryptedUrl, useSource } from '../encryption/files.js';
+import { liveValue, useLive } from '../state/live.js';
 import { client } from '../state/session.js';
 import { isOwnSite } from '../state/settings.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
@@ -18,6 +18,8 @@ import { VoicePlayer } from './voice.js';
 
 /** @import { Message, Timeline } from '../../client/api.js' */
 
+const NO_DOWNLOAD = liveValue(undefined);
+
 /** @param {string} url */
 function siteOf(url) {
     try {
@@ -30,7 +32,9 @@ function siteOf(url) {
 /** @param {{file: NonNullable<Message['file']>, message: Message, timeline: Timeline}} props */
 export function Attachment({ file, message, timeline }) {
     const photo = useOutgoingPhoto(message.key);
-    const { name, url, size, progress = 0 } = file;
+    const { name, url, progress = 0 } = file;
+    const download = useLive(isEncryptedUrl(url) ? downloadOf(url ?? '') : NO_DOWNLOAD);
+    const size = file.size ?? download?.total;
     const [requested, request] = useState('');
     const [isBroken, setBroken] = useState(false);
     const { state } = useLive(client().status);
@@ -66,14 +70,19 @@ export function Attachment({ file, message, timeline }) {
     const [tag, action] = isEncryptedUrl(url)
         ? ['button', { onClick: () => attempt(saveFile(file)) }]
         : ['a', { href: url, download: name, target: '_blank', rel: 'noopener noreferrer' }];
+    const problem = isEncryptedUrl(url) && !isOwnSite(url) ? texts.siteRefuses : texts.cannotShow;
+    const loading =
+        download?.total &&
+        html`<progress aria-label=${texts.loading} max="100" value=${download.percent}></progress>`;
     const link = () => html`
-        <${tag} class=${look} style=${shape} ...${action}>${describe(isBroken ? texts.cannotShow : source)}<//>
+        <${tag} class=${look} style=${shape} ...${action}>${describe(loading || (isBroken ? problem : source))}<//>
     `;
     if (!media || isBroken) return link();
     if (!isWanted) {
         return html`<button class="file" onClick=${() => request(url)}>${describe(source)}</button>`;
     }
-    if (!src) return html`<div class=${look} style=${shape}>${describe(texts.loading)}</div>`;
+    if (!src)
+        return html`<div class=${look} style=${shape}>${describe(loading || texts.loading)}</div>`;
     if (!shape)
         return html`${media.kind === 'audio' && link()}<${VoicePlayer} url=${src} onError=${onError} />`;
     if (media.kind === 'video') {

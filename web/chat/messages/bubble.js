@@ -2,7 +2,12 @@
 
 import { beginReply } from '../composer/intent.js';
 import { mayRetry } from '../encryption/consent.js';
-import { MessageLock, UntrustedWarning, whyUnreadable } from '../encryption/signs.js';
+import {
+    MessageLock,
+    UnencryptedMark,
+    UnreadableHint,
+    UntrustedWarning,
+} from '../encryption/signs.js';
 import { openGroup } from '../groups/forms.js';
 import { hasBlockedNickname } from '../people/blocking.js';
 import { useLive } from '../state/live.js';
@@ -42,12 +47,14 @@ import { MessageText } from './text.js';
  * @property {Message} [original] The message that it replies to, if that is loaded.
  * @property {string} [originalCaption]
  * @property {boolean} isFirst Whether it begins a run of messages by one person.
+ * @property {boolean} isExplainedBelow The next message is unreadable for the same reason.
  * @property {boolean} isTabStop The arrow keys lead from this message to the others.
  */
 
 /** @param {BubbleProps & SharedProps} props */
 export function Bubble(props) {
-    const { message, caption, original, originalCaption, isFirst, isTabStop } = props;
+    const { message, caption, original, originalCaption, isFirst, isTabStop, isExplainedBelow } =
+        props;
     const { timeline, isGroup, mayWrite, members, onShowOriginal } = props;
     const { key, isOwn, replyTo, retracted, error } = message;
     const { name, address } = authorOf(message);
@@ -72,6 +79,7 @@ export function Bubble(props) {
             <div class="message-body">
                 <div class=${classes('bubble', { 'has-file': file })} onClick=${tap} ...${contextGestures(openMenu)}>
                     <bdi class=${showsAuthor ? 'author' : 'unseen'} style=${hueOf(address ?? name)}>${name}</bdi>
+                    <${UnencryptedMark} message=${message} />
                     ${message.isForwarded && html`<small class="forwarded"><${Icon} name="Forward" />${texts.forwarded}</small>`}
                     ${
                         replyTo &&
@@ -81,7 +89,7 @@ export function Bubble(props) {
                         </button>
                     `
                     }
-                    <${Content} message=${message} caption=${caption} timeline=${timeline} />
+                    <${Content} ...${{ message, caption, timeline, isExplainedBelow }} />
                     <${Stamp} message=${caption ?? message} members=${members} />
                 </div>
                 <${UntrustedWarning} parts=${[message, caption]} />
@@ -118,27 +126,27 @@ export function Bubble(props) {
         isGroup,
         isFirst,
         isTabStop,
+        isExplainedBelow,
         mayWrite,
         members,
         name,
     ]);
 }
 
-/** @param {{message: Message, caption?: Message, timeline: Timeline}} props */
-function Content({ message, caption, timeline }) {
+/** @param {{message: Message, caption?: Message, timeline: Timeline, isExplainedBelow: boolean}} props */
+function Content({ message, caption, timeline, isExplainedBelow }) {
     const { retracted, unsupported, invitesTo, file, text } = message;
     useLive(client().people.blocked);
     const invitation =
         invitesTo &&
         html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;
     if (retracted || unsupported || hasBlockedNickname(message) || !(file || text)) {
-        const hint = unsupported
-            ? { call: texts.callHint, encrypted: whyUnreadable(message) }[unsupported]
-            : retracted?.reason;
+        const hint = unsupported === 'call' ? texts.callHint : retracted?.reason;
         return html`
             <span class="notice">
                 <${Preview} message=${message} />
                 ${hint && html`<small>${hint}</small>`}
+                ${unsupported === 'encrypted' && !isExplainedBelow && html`<${UnreadableHint} message=${message} />`}
             </span>
             ${invitation}
         `;

@@ -25,12 +25,21 @@ export async function saveFile(file) {
     const copy = isEncryptedUrl(file.url)
         ? await fetchFile(file)
         : isElsewhere && (await fetchFile(file).catch(console.warn));
-    const href = copy
-        ? URL.createObjectURL(copy.slice(0, copy.size, 'application/octet-stream'))
-        : file.url;
-    const link = { href, download: file.name, target: '_blank', rel: 'noopener noreferrer' };
+    if (copy) saveBlob(copy, file.name);
+    else saveUrl(file.url, file.name);
+}
+
+/** @param {string | undefined} href @param {string} name */
+function saveUrl(href, name) {
+    const link = { href, download: name, target: '_blank', rel: 'noopener noreferrer' };
     Object.assign(document.createElement('a'), link).click();
-    if (copy && href) setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
+}
+
+/** @param {Blob} blob @param {string} name */
+export function saveBlob(blob, name) {
+    const href = URL.createObjectURL(blob.slice(0, blob.size, 'application/octet-stream'));
+    saveUrl(href, name);
+    setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
 }
 
 /** @param {SharedFile | undefined} file */

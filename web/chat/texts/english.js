@@ -314,9 +314,9 @@ export const ENGLISH = {
     turnOn: 'Turn on encryption',
     chatEncrypted: 'Your messages and files in this chat are end-to-end encrypted.',
     chatUnencrypted:
-        'This chat is not end-to-end encrypted. It will be once somebody encrypts here with an app.',
+        'This chat is not end-to-end encrypted. It will be once somebody turns that on, here or in an app.',
     newBrowserHint:
-        'A browser can read only the encrypted messages that were sent since you logged in there.',
+        'A new browser can read earlier encrypted messages only if you send it your history.',
     compareHint:
         'To verify a device, compare its fingerprint with the one that it shows itself, in person or in a call.',
     yourDevices: 'Your devices',
@@ -337,8 +337,41 @@ export const ENGLISH = {
     ownChangedKey:
         'One of your devices has changed its key. It gets no messages until you verify it.',
     logOutEncrypted:
-        'Logging out deletes this browser’s keys. It can never read your earlier encrypted messages again, ' +
-        'even after you log in. Your other chats will be back.',
+        'Logging out deletes this browser’s keys. Without a copy of them, it can never read your earlier encrypted messages ' +
+        'again, even after you log in. Your other chats will be back.',
+    unreadableLeftOut: 'The sender did not encrypt it for this browser. Ask them to send it again.',
+    unencryptedMessage: 'Not encrypted',
+    encryptionFailed:
+        'Encryption is not working in this browser. Your other chats still work. Try reloading the page.',
+    siteRefuses: 'The other server does not let this page load the file. Open it in an app.',
+    searchedHere:
+        'This browser searches the latest messages itself, up to 1,000. The server does not see your words.',
+    keysUnreachable: 'The keys of {names} cannot be loaded, because their server does not answer.',
+    turnOnHint:
+        'The server can then no longer read the messages that you send here. The search across chats will not find them, ' +
+        'and notifications will not show their text while the page is closed. A new browser can read them only if you send ' +
+        'it your history.',
+    otherApp: 'App',
+    lastUsed: 'Last used: {day}',
+    sendHistory: 'Send my history',
+    sendHistoryHint:
+        'In your new browser, choose “Get earlier messages”. Does it show exactly this fingerprint?',
+    sendHistoryWarning:
+        'That device can then read all your encrypted messages. If it is not yours, cancel and change your password.',
+    matchesAndSend: 'It matches, send',
+    historySent: 'Your history was sent.',
+    getHistory: 'Get earlier messages',
+    getHistoryHint:
+        'In a browser that can read them, open “Encryption” in your profile, and choose “Send my history” for this fingerprint.',
+    loadHistory: 'Load keys from a file',
+    notHistory: 'This file does not have the keys of your account.',
+    historyArriving: 'Loading your history…',
+    historyLoaded: 'Your history was loaded.',
+    historyFailed: 'Your history could not be loaded. Please send it again.',
+    saveHistory: 'Save keys as a file',
+    saveHistoryHint:
+        'After your next login, load it with “Get earlier messages”. Keep it private: with your password, it opens these messages.',
+    logOutKeys: 'This browser’s encryption keys are deleted.',
     reportText: 'Include the decrypted message',
     reportTextHint: 'Without it, your administrators cannot read this message or open its file.',
     reportUnreadable: 'The message is encrypted, so they cannot read it.',

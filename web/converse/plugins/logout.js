@@ -12,12 +12,40 @@ async function clear(store) {
     await Promise.all(keys.filter((key) => !KEPT.test(key)).map((key) => store.removeItem(key)));
 }
 
-/** Eider's own page would otherwise stay logged in. */
+/**
+ * Eider's own page would otherwise stay logged in. This logout does not warn of losing that page's OMEMO keys, so they stay, with
+ * the id of their login. web/chat/account/stored.js does the same there.
+ * @param {IDBObjectStore} table
+ * @param {string[]} keys
+ */
+function forgetLogins(table, keys) {
+    for (const key of keys) {
+        const [account, part] = key.split('/');
+        const hasKeys = keys.includes(`${account}/omemo/keys`);
+        if (!hasKeys || !['device', 'omemo'].includes(part)) table.delete(key);
+        if (!hasKeys || part !== 'device') continue;
+
+        const read = table.get(key);
+        read.onsuccess = () => {
+            const device = JSON.parse(new TextDecoder().decode(read.result));
+            table.put(new TextEncoder().encode(JSON.stringify({ ...device, tokens: [] })), key);
+        };
+    }
+}
+
 function clearOwnPage() {
     localStorage.removeItem('eiderAccount');
     return new Promise((resolve) => {
-        const request = indexedDB.deleteDatabase('eider-chat');
-        request.onsuccess = request.onerror = request.onblocked = resolve;
+        const request = indexedDB.open('eider-chat');
+        request.onupgradeneeded = () => request.transaction?.abort();
+        request.onerror = resolve;
+        request.onsuccess = () => {
+            const transaction = request.result.transaction('values', 'readwrite');
+            const table = transaction.objectStore('values');
+            const keys = table.getAllKeys();
+            keys.onsuccess = () => forgetLogins(table, keys.result.map(String));
+            transaction.oncomplete = transaction.onabort = resolve;
+        };
     });
 }
 

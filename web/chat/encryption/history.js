@@ -1,0 +1,115 @@
+// Carries the encrypted history to another browser: from the old one after a comparison of fingerprints, or by a file.
+
+import { saveBlob } from '../messages/saving.js';
+import { useLive, useLoaded } from '../state/live.js';
+import { client } from '../state/session.js';
+import { codeOf, ExplainedError } from '../texts/errors.js';
+import { texts } from '../texts/texts.js';
+import { ActionRow, Spinner } from '../ui/basics.js';
+import { showDialog } from '../ui/dialog.js';
+import { Form } from '../ui/form.js';
+import { attempt, showToast } from '../ui/toast.js';
+import { html, useLayoutEffect, useRef } from '../vendor/preact.js';
+import { keys } from './people.js';
+
+/** @import { Device, HistoryTransfer } from '../../client/omemo.js' */
+
+/** @param {HistoryTransfer | undefined} transfer */
+export function announceTransfer(transfer) {
+    const notes = {
+        receiving: texts.historyArriving,
+        received: texts.historyLoaded,
+        failed: texts.historyFailed,
+    };
+    if (transfer) showToast(notes[transfer.state]);
+}
+
+/** @param {Device} device @param {() => void} [onSent] */
+export function confirmSendHistory(device, onSent) {
+    const own = client().address;
+    /** @param {() => void} close */
+    async function send(close) {
+        await keys().setTrust(own, device, 'verified');
+        await keys().sendHistory(device);
+        await keys().dismiss(own);
+        close();
+        showToast(texts.historySent);
+        onSent?.();
+    }
+    showDialog(
+        texts.sendHistory,
+        (close) => html`
+            <${Form} action=${texts.matchesAndSend} onCancel=${close} onSubmit=${() => send(close)}>
+                <p>${texts.sendHistoryHint}</p>
+                <div class="fingerprint"><bdi>${device.name}</bdi><code>${device.fingerprint}</code></div>
+                <small>${texts.sendHistoryWarning}</small>
+            <//>
+        `,
+    );
+}
+
+/** Only a browser understands it, and a notice does not say what kind of device it is about. @param {{id: number}} props */
+export function HistoryOffer({ id }) {
+    const { state } = useLive(client().status);
+    const { value: devices } = useLoaded(() => keys().devices(client().address), [id, state]);
+    const device = devices?.find((one) => one.id === id && one.takesHistory);
+    return (
+        device &&
+        html`<button class="link" onClick=${() => confirmSendHistory(device)}>${texts.sendHistory}</button>`
+    );
+}
+
+export const showGetHistory = () =>
+    showDialog(texts.getHistory, (close) => html`<${GetHistory} close=${close} />`);
+
+/** @param {{close(): void}} props */
+function GetHistory({ close }) {
+    const device = useLive(keys().device);
+    const input = useRef(/** @type {HTMLInputElement | null} */ (null));
+    useLayoutEffect(
+        () =>
+            keys().incomingHistory.subscribe(
+                (transfer) => transfer?.state === 'received' && close(),
+            ),
+        [],
+    );
+
+    /** @param {{target: HTMLInputElement}} event */
+    async function load({ target }) {
+        const file = target.files?.[0];
+        if (!file) return;
+        const loading = keys()
+            .importHistory(file)
+            .catch((error) =>
+                Promise.reject(
+                    codeOf(error) === 'invalid' ? new ExplainedError(texts.notHistory) : error,
+                ),
+            );
+        if (await attempt(loading, texts.historyLoaded)) close();
+        target.value = '';
+    }
+
+    return html`
+        <div class="encryption-text">
+            <p>${texts.getHistoryHint}</p>
+            <div class="fingerprint">
+                ${texts.thisBrowser}
+                ${device ? html`<code>${device.fingerprint}</code>` : html`<${Spinner} />`}
+            </div>
+        </div>
+        <div class="section">
+            <${ActionRow} icon="FileText" label=${texts.loadHistory} onClick=${() => input.current?.click()} />
+            <input ref=${input} type="file" hidden onChange=${load} />
+        </div>
+    `;
+}
+
+/** For the logout dialog. */
+export function SaveHistory() {
+    const save = async () =>
+        saveBlob(await keys().exportHistory(), `${client().address}-message-keys.json`);
+    return html`
+        <p><button type="button" class="link" onClick=${() => attempt(save())}>${texts.saveHistory}</button></p>
+        <small>${texts.saveHistoryHint}</small>
+    `;
+}
