@@ -1,0 +1,122 @@
+// A browser with the library under test.
+import assert from "node:assert/strict";
+import { library, WebSocket } from "../support/devices.js";
+import { omemo } from "../support/encrypted.js";
+import { eventually, PASSWORD } from "../support/servers.js";
+import { idsOf, withIdsBelow } from "./counters.js";
+
+export class Browser {
+  values = new Map();
+  frames = 0;
+  #timelines = new Map();
+
+  constructor({ server, address, group }) {
+    Object.assign(this, { server, address, group });
+  }
+
+  get isOnline() {
+    return Boolean(this.chat);
+  }
+
+  async open() {
+    const browser = this;
+    const { values } = this;
+    this.omemo = omemo();
+    this.chat = library.createChat({
+      url: `ws://127.0.0.1:${this.server.port}/ws`,
+      address: this.address,
+      password: PASSWORD,
+      encryption: this.omemo,
+      store: {
+        get: async (key) => values.get(key),
+        update: async (key, change) => void values.set(key, change(values.get(key))),
+      },
+      WebSocket: class extends WebSocket {
+        send(frame) {
+          if (/^<(iq|message)/.test(frame) && !frame.includes("<ping")) browser.frames++;
+          super.send(frame);
+        }
+      },
+    });
+    await eventually(() => assert.ok(this.omemo.device.get(), `${this.address} publishes no keys`));
+    await eventually(() =>
+      assert.ok(this.chat.isListCurrent.get(), `${this.address} gets no list`),
+    );
+    if (!this.id) await this.chat.groups.join(this.group);
+    this.id = this.omemo.device.get().id;
+  }
+
+  async close() {
+    await this.chat.close();
+    this.chat = undefined;
+    this.#timelines.clear();
+  }
+
+  catchUp = () => this.chat.ping();
+
+  /** The message as the user sees it, once it is loaded. */
+  async find({ text, to, from, time }) {
+    const address = to === this.address ? from.address : to;
+    if (!this.#timelines.has(address))
+      this.#timelines.set(address, this.chat.conversation(address).timeline());
+    const timeline = this.#timelines.get(address);
+    for (;;) {
+      const { messages, hasOlder } = timeline.get();
+      const found = messages.find((message) => message.text === text);
+      // The server's clock can be a second or two behind.
+      if (found || !hasOlder || messages[0]?.time < time - 10_000) return found;
+      await timeline.loadOlder();
+    }
+  }
+
+  async hasRead(message) {
+    const found = await this.find(message);
+    return Boolean(
+      found?.encryption && !found.encryption.problem && found.sender === message.from.address,
+    );
+  }
+
+  get blankMessages() {
+    const messages = [...this.#timelines.values()].flatMap((timeline) => timeline.get().messages);
+    return messages.filter(({ text, unsupported }) => !text && !unsupported).length;
+  }
+
+  async say(to, text) {
+    await this.omemo.setEncrypted(to, true);
+    await this.chat.conversation(to).send({ text }, { waitUntilStored: true });
+  }
+
+  #read = (key) => JSON.parse(Buffer.from(this.values.get(key) ?? "[]"));
+  #write = (key, value) => this.values.set(key, Buffer.from(JSON.stringify(value)));
+  #keysOf = (table) => [...this.values.keys()].filter((key) => key.includes(`/omemo/${table}`));
+
+  get ids() {
+    return idsOf(this.#read(`${this.address}/omemo/keys`).store);
+  }
+
+  moveIdsBelow(boundary) {
+    const key = `${this.address}/omemo/keys`;
+    this.#write(key, { ...this.#read(key), store: withIdsBelow(this.#read(key).store, boundary) });
+  }
+
+  /** Changes the state of its current session with a device. */
+  changeSession({ id }, change) {
+    for (const key of this.#keysOf("people/")) {
+      const people = this.#read(key);
+      const device = people.flatMap(([, person]) => person.devices).find((one) => one.id === id);
+      if (!device) continue;
+      device.sessions[0].state = change(device.sessions[0].state);
+      this.#write(key, people);
+    }
+  }
+
+  /** The size of its message keys, and that of the rest of the store. */
+  get bytes() {
+    const sum = (keys) => keys.reduce((all, key) => all + (this.values.get(key)?.length ?? 0), 0);
+    const messageKeys = sum(this.#keysOf("messages/"));
+    return { messageKeys, rest: sum([...this.values.keys()]) - messageKeys };
+  }
+
+  backUp = () => new Map(this.values);
+  restore = (backup) => void (this.values = backup);
+}
