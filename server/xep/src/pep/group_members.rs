@@ -14,14 +14,14 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::bookmarks::Bookmark;
 use eider_xmpp::stanza::Stanza;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 
 use super::audience::Accounts;
 use super::{Pep, now, token};
 
 /// The most rooms of one account that are considered.
 const ROOMS_MAX: u32 = 200;
-/// The most members of all these rooms together. Each takes several queries.
+/// The most members of all these rooms together. Each takes several queries. A room that has more by itself is ignored.
 const MEMBERS_MAX: usize = 300;
 
 /// Whether the room is members-only and shows real addresses, as encryption requires.
@@ -48,34 +48,74 @@ fn list_event(owner: &BareJid, item_id: &str, list: Element) -> Element {
         .with_child(Element::new("event", ns::PUBSUB_EVENT).with_child(items))
 }
 
+/// The room of a `<publish/>` of a bookmark with `autojoin`.
+fn accepted_room(publish: &Element) -> Option<&str> {
+    let item = publish.child("item", ns::PUBSUB)?;
+    let conference = item.child("conference", ns::BOOKMARKS)?;
+    if Bookmark::parse(conference).autojoin {
+        item.attr("id")
+    } else {
+        None
+    }
+}
+
 impl Pep {
-    /// If the request `pubsub` has published the account's device list, notifies the members of its rooms.
+    /// If the request `pubsub` has published the account's device list, notifies the members of its rooms. If it has accepted a
+    /// room, notifies the members of that one, who may have read the list while the account was only invited.
     pub(super) fn announce_devices<'a>(
         &'a self,
         account: &'a BareJid,
         pubsub: &'a Element,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let publication = pubsub.child("publish", ns::PUBSUB);
-            if publication.and_then(|publish| publish.attr("node")) != Some(ns::OMEMO_OLD_DEVICES) {
+            let Some(publish) = pubsub.child("publish", ns::PUBSUB) else {
                 return;
-            }
-            if let Err(error) = self.notify_members(account).await {
+            };
+            let result = match (publish.attr("node"), accepted_room(publish)) {
+                (Some(ns::OMEMO_OLD_DEVICES), _) => self.notify_all_rooms(account).await,
+                (Some(ns::BOOKMARKS), Some(room)) => self.notify_room(account, room).await,
+                _ => return,
+            };
+            if let Err(error) = result {
                 tracing::warn!(%account, %error, "cannot send an OMEMO device list to the members of rooms; they get it at their next login");
             }
         })
     }
 
-    async fn notify_members(&self, account: &BareJid) -> Result<(), Error> {
+    async fn notify_all_rooms(&self, account: &BareJid) -> Result<(), Error> {
+        let rooms = self.private_rooms(account).await?;
+        self.notify_members(account, &rooms).await
+    }
+
+    async fn notify_room(&self, account: &BareJid, room: &str) -> Result<(), Error> {
+        if self.device_list(account).await?.is_none() {
+            return Ok(());
+        }
+        let rooms = [room.to_owned()];
+        self.notify_members(account, &rooms).await
+    }
+
+    async fn notify_members(&self, account: &BareJid, rooms: &[String]) -> Result<(), Error> {
         let accounts = self.accounts();
+        let members = self.fellow_members(account, rooms).await?;
+
+        // Other cluster members are asked all at once, and a user who is offline costs no query.
+        let mut requests = Vec::new();
+        for member in members.keys() {
+            requests.push(accounts.resources(member, ns::OMEMO_OLD_DEVICES));
+        }
+        let answers = join_all(requests).await;
+
         let mut to = Vec::new();
-        for member in self.fellow_members(account).await? {
-            let resources = accounts.resources(&member, ns::OMEMO_OLD_DEVICES).await;
+        for ((member, shared), resources) in members.iter().zip(answers) {
             let mut interested: Vec<Jid> = resources
                 .into_iter()
                 .filter_map(|(resource, wants)| wants.then_some(resource))
                 .collect();
-            if !interested.is_empty() && self.needs_list(&member, account).await? {
+            if !interested.is_empty()
+                && self.has_accepted_any(member, shared).await?
+                && self.needs_list(member, account).await?
+            {
                 to.append(&mut interested);
             }
         }
@@ -100,8 +140,12 @@ impl Pep {
         if to.account.is_none() || !nodes.iter().any(|node| node == ns::OMEMO_OLD_DEVICES) {
             return Ok(());
         }
-        for member in self.fellow_members(&to.bare).await? {
-            if !self.needs_list(&to.bare, &member).await? || self.blocks(&to.bare, &member).await? {
+        let rooms = self.private_rooms(&to.bare).await?;
+        for (member, shared) in self.fellow_members(&to.bare, &rooms).await? {
+            if !self.has_accepted_any(&member, &shared).await?
+                || !self.needs_list(&to.bare, &member).await?
+                || self.blocks(&to.bare, &member).await?
+            {
                 continue;
             }
             // The list is read last, so that it is not older than a notification that has arrived meanwhile.
@@ -131,35 +175,43 @@ impl Pep {
         is_shown.map_err(Problem::into_storage)
     }
 
-    /// The local accounts that share a private room with this one, which both have accepted.
-    async fn fellow_members(&self, account: &BareJid) -> Result<Vec<BareJid>, Error> {
+    /// The private rooms of which the account is a member, whether or not it has accepted them.
+    async fn private_rooms(&self, account: &BareJid) -> Result<Vec<String>, Error> {
         let storage = self.parts.cache.storage();
         let memberships = storage
             .room_memberships(account.as_str(), MembershipFilter::All, "", ROOMS_MAX)
             .await?;
-        let private: Vec<String> = memberships
+        let private = memberships
             .into_iter()
-            .filter(|membership| is_private(&membership.room))
-            .map(|membership| membership.jid)
-            .collect();
+            .filter(|membership| is_private(&membership.room));
+        Ok(private.map(|membership| membership.jid).collect())
+    }
 
+    /// The other local members of those `rooms` that the account has accepted, each with the rooms that they share. The caller
+    /// checks that the other member has accepted one too.
+    async fn fellow_members(
+        &self,
+        account: &BareJid,
+        rooms: &[String],
+    ) -> Result<BTreeMap<BareJid, Vec<String>>, Error> {
         let mut shared_rooms = BTreeMap::<BareJid, Vec<String>>::new();
-        for room in self.accepted_rooms(account, &private).await? {
-            for member in self.local_members(&room).await? {
+        for room in self.accepted_rooms(account, rooms).await? {
+            let members = self.local_members(&room).await?;
+            if members.len() > MEMBERS_MAX || !members.contains(account) {
+                continue;
+            }
+            for member in members {
                 let fits = shared_rooms.len() < MEMBERS_MAX || shared_rooms.contains_key(&member);
                 if fits && member.as_str() != account.as_str() {
                     shared_rooms.entry(member).or_default().push(room.clone());
                 }
             }
         }
+        Ok(shared_rooms)
+    }
 
-        let mut members = Vec::new();
-        for (member, rooms) in shared_rooms {
-            if !self.accepted_rooms(&member, &rooms).await?.is_empty() {
-                members.push(member);
-            }
-        }
-        Ok(members)
+    async fn has_accepted_any(&self, account: &BareJid, rooms: &[String]) -> Result<bool, Error> {
+        Ok(!self.accepted_rooms(account, rooms).await?.is_empty())
     }
 
     /// Those of `rooms` that the account's clients join by themselves.
@@ -179,15 +231,19 @@ impl Pep {
         Ok(accepted.map(|bookmark| bookmark.id).collect())
     }
 
+    /// There are none if the room is not private.
     async fn local_members(&self, room: &str) -> Result<Vec<BareJid>, Error> {
         let Some((name, service)) = room.split_once('@') else {
             return Ok(Vec::new());
         };
         let storage = self.parts.cache.storage();
         let found = storage.room_find(service, name, now()).await?;
-        let Some(RoomFound::Room(_, affiliations, _)) = found else {
+        let Some(RoomFound::Room(record, affiliations, _)) = found else {
             return Ok(Vec::new());
         };
+        if !is_private(&record) {
+            return Ok(Vec::new());
+        }
 
         let config = self.parts.config.borrow();
         let members = affiliations
