@@ -1,6 +1,7 @@
 // What keeps encrypted chats usable over time: new devices, their history, restores, and failures that stay small.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { limitList } from "../../web/client/omemo/people.js";
 import * as released from "./released/last.js";
 import { equals, WebSocket } from "./support/devices.js";
 import { listedDevices, listOf, publish, Puppet, sendAs, Tab } from "./support/encrypted.js";
@@ -297,6 +298,51 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     await bert.say(anna, "hello");
     await anna.sees(bert, "hello");
   });
+
+  test("a device that has never written gets messages beside 50 abandoned ones that have", () => {
+    const devices = Array.from({ length: 60 }, (_, index) => ({
+      id: index + 1,
+      heardAt: 100 - index,
+    }));
+    const chosen = limitList([...devices.map(({ id }) => id), 99], { devices });
+    assert.deepEqual([chosen.length, chosen.includes(1), chosen.includes(99)], [50, true, true]);
+  });
+
+  test("a chat stays encrypted if the store has lost it, and only this device has written", async (t) => {
+    const [anna, bert] = await people(t, "anna", "bert");
+    await anna.omemo.setEncrypted(bert.address, true);
+    await anna.say(bert, "first");
+    await anna.crash();
+    anna.browser.values.set(`${anna.address}/omemo/conversations`, Buffer.from("{"));
+    anna.start();
+    await anna.online();
+    await anna.say(bert, "confidential");
+    await bert.sees(anna, "confidential");
+    assert.doesNotMatch(anna.sent.join(), /confidential/);
+  });
+
+  test("a browser that writes does not expire, although its record is old", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    const writer = await open(t, anna.address);
+    await eventually(async () => (await deviceAs(anna, writer)).takesHistory);
+    await writer.say(bert, "still here");
+    await anna.sees(bert, "still here");
+    const [annaId, writerId, lostId] = [anna.id, writer.id, 7];
+    await Promise.all([anna.chat.close(), writer.chat.close()]);
+
+    await publish(server, anna.address, "devicelist", listOf(annaId, writerId, lostId));
+    const node = "urn:eider:omemo-devices:0";
+    for (const id of [writerId, lostId]) {
+      await sendAs(
+        server,
+        anna.address,
+        `<iq type='set' id='old'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='${node}'>
+          <item id='${id}'><device xmlns='${node}' name='Web chat' used='1'/></item></publish></pubsub></iq>`,
+      );
+    }
+    anna.start();
+    await equals(() => listedDevices(server, anna.address), [annaId, writerId]);
+  });
 });
 
 /** The library logs the faults that it survives. */
@@ -370,6 +416,7 @@ test("only the owner sees names and last uses, and abandoned devices expire", as
     attrs: { xmlns: "http://jabber.org/protocol/pubsub" },
     children: [items],
   };
+  assert.match(JSON.stringify(await anna.chat.request("get", request, anna.address)), /Firefox/);
   await assert.rejects(bert.chat.request("get", request, anna.address));
   await Promise.all([lost.chat.close(), bert.chat.close()]);
 

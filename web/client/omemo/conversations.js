@@ -59,15 +59,17 @@ export class Conversations {
         const page = await new tools.Archive(connection, groups, address)
             .rawPage({ before: '' })
             .catch(tools.ignoreRefusal);
+        // A store that was damaged or restored can have lost a conversation in which only this device has written.
+        const includesOwn = !this.get(address);
         for (const { record, stanza } of page?.rows ?? []) {
-            if (record && stanza) await this.note(record, stanza);
+            if (record && stanza) await this.note(record, stanza, { includesOwn });
         }
         this.#searched.set(address, connection);
         return this.isEncrypted(address);
     }
 
-    /** @param {MessageRecord} record @param {Element} stanza */
-    async note({ conversation, kind, time }, stanza) {
+    /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
+    async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
         const { groups, vault, isOff } = this.#base;
         const encrypted = stanza.getChild('encrypted', OMEMO);
         const isFromThisDevice =
@@ -76,7 +78,7 @@ export class Conversations {
             isOff ||
             kind !== 'message' ||
             !encrypted?.getChild('payload') ||
-            isFromThisDevice ||
+            (isFromThisDevice && !includesOwn) ||
             resourceOf(conversation)
         )
             return;

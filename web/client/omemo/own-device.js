@@ -6,7 +6,7 @@ import { serial } from '../src/tasks.js';
 import { randomBelow, toBase64 } from './bytes.js';
 import { DEVICE_LIST, writeBundle } from './directory.js';
 import { withClaim } from './exchanges.js';
-import { LISTED_MAX } from './people.js';
+import { LAST_LISTED, LISTED_MAX } from './people.js';
 import { bundleOf } from './picomemo.js';
 import { fingerprintOf } from './trust.js';
 import { deleteUsage } from './usage.js';
@@ -213,9 +213,10 @@ export class OwnDevice {
         const ownIds = idsOf(connection);
         // This login has had those, and has lost their keys.
         const lost = listed.filter((id) => id !== ownId && ownIds.includes(id));
-        // Senders take only the end of a long list.
+        // Only the end of a long list is sure to get messages.
         const mayMove = performance.now() - this.#movedAt > MOVE_INTERVAL_MS;
-        const moves = mayMove && listed.slice(0, -LISTED_MAX).includes(ownId);
+        const moves =
+            mayMove && listed.length > LISTED_MAX && listed.slice(0, -LAST_LISTED).includes(ownId);
         if (moves) this.#movedAt = performance.now();
 
         if (moves || lost.length > 0 || !listed.includes(ownId)) {

@@ -19,20 +19,23 @@ import { deviceOf, mayReceive, meet } from './trust.js';
  */
 
 export const LISTED_MAX = 50;
+/** The end of a long list always gets messages, because a device that is new or only reads has not written. */
+export const LAST_LISTED = LISTED_MAX / 2;
 const NOTICES_MAX = 100;
 const LIST_REUSE_MS = 60_000;
 const REUSED_LISTS_MAX = 5000;
 
 /**
- * Of too long a list, those that have written most recently, and then the newest.
+ * Of too long a list, the last ones, and of the others those that have written most recently.
  * @param {number[]} ids
  * @param {Person} person
  */
-function limitList(ids, person) {
+export function limitList(ids, person) {
     /** @param {number} id */
     const heardAt = (id) => deviceOf(person, id)?.heardAt ?? 0;
     if (ids.length <= LISTED_MAX) return ids;
-    return [...ids].sort((one, other) => heardAt(one) - heardAt(other)).slice(-LISTED_MAX);
+    const earlier = ids.slice(0, -LAST_LISTED).sort((one, other) => heardAt(one) - heardAt(other));
+    return [...earlier, ...ids.slice(-LAST_LISTED)].slice(-LISTED_MAX);
 }
 
 export class People {

@@ -114,9 +114,11 @@ export class Usage {
         const abandoned = [];
         for (const id of listed.filter((one) => one !== keys.id).slice(0, 4 * LISTED_MAX)) {
             const record = records.get(id) ?? {};
+            // A device can be in use without renewing its record, for example after a return to version 0.5.
+            const heardAt = deviceOf(person, id)?.heardAt ?? 0;
             const isAbandoned = record.name
-                ? session.clock.now() - (record.used ?? 0) > ABANDONED_MS
-                : await this.#watchApp(connection, id, record, deviceOf(person, id)?.heardAt);
+                ? session.clock.now() - Math.max(record.used ?? 0, heardAt) > ABANDONED_MS
+                : await this.#watchApp(connection, id, record, heardAt);
             if (isAbandoned) abandoned.push(id);
         }
         if (abandoned.length > 0) await directory.removeDevices(connection, abandoned);
@@ -131,9 +133,9 @@ export class Usage {
      * @param {Connection} connection
      * @param {number} id
      * @param {UsageRecord} record
-     * @param {number | undefined} heardAt
+     * @param {number} heardAt
      */
-    async #watchApp(connection, id, record, heardAt = 0) {
+    async #watchApp(connection, id, record, heardAt) {
         const { directory, session } = this.#base;
         const now = session.clock.now();
         const published = await directory.bundle(connection, session.account, id);
