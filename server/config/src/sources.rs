@@ -178,7 +178,12 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let (source, key) = (&host.source, |name| format!("hosts.{i}.source.{name}"));
         if source.kind.is_none() {
             // An operator who has configured a source but forgotten `kind` would not notice that the local passwords still apply.
-            if *source != SourceSettings::default() {
+            // `local_accounts` alone is allowed: it confirms that accounts of a removed source keep their passwords.
+            let only_local_accounts = SourceSettings {
+                local_accounts: source.local_accounts.clone(),
+                ..SourceSettings::default()
+            };
+            if *source != only_local_accounts {
                 let what = "must be set if other options of the section are";
                 found.add(&key("kind"), "", what);
             }

@@ -107,3 +107,39 @@ async fn a_wrong_base_spares_the_only_account_of_a_host() -> Result<()> {
     ensure!(!is_disabled(&server, "anna").await?);
     anna.barrier().await.map(drop)
 }
+
+#[tokio::test]
+async fn the_operator_sees_a_binding_and_the_removal_of_a_source() -> Result<()> {
+    let slapd = directory(&[])?;
+    slapd.add_user("anna", IN_DIRECTORY)?;
+    let server = Server::start(Kind::Eider, "[federation]")?;
+    server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
+    let without_source = std::fs::read_to_string(server.config_file())?;
+    let is_reported = || -> Result<bool> {
+        let findings = server.json_rows(&["check", "--no-dns"])?;
+        Ok(findings.iter().any(|one| one["id"] == "source-removed"))
+    };
+    ensure!(!is_reported()?);
+
+    reload(&server, &config(&slapd, "recheck_seconds = 1")).await?;
+    until("the binding is audited", async || {
+        Ok(run(&server, "audit", "").await?.contains("account-bound"))
+    })
+    .await?;
+    Client::log_in(Transport::Direct, &server, ("anna", IN_DIRECTORY), "desk").await?;
+    ensure!(!is_reported()?);
+
+    std::fs::write(server.config_file(), without_source)?;
+    run(&server, "reload", "").await?;
+    until("the removal is audited", async || {
+        Ok(run(&server, "audit", "").await?.contains("source-removed"))
+    })
+    .await?;
+    ensure!(is_reported()?);
+    online(&server, "anna").await?;
+
+    let confirmed = "[[hosts]]\nname = 'localhost'\n[hosts.source]\nlocal_accounts = ['anna']";
+    reload(&server, confirmed).await?;
+    ensure!(!is_reported()?);
+    Ok(())
+}

@@ -1,4 +1,5 @@
-//! Reports what Eider leaves to the operator: the next owner of a room, and what a full upload quota does after an upgrade.
+//! Reports what Eider leaves to the operator: the next owner of a room, what a full upload quota does after an upgrade, and
+//! the accounts of a removed account source.
 
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::run::Server;
@@ -22,7 +23,16 @@ const EVICTING: Kind = Kind {
     remedy: "set `uploads.evict_oldest` to false to refuse new files instead, or to true to keep this behaviour",
 };
 
-pub const KINDS: &[&Kind] = &[&OWNERLESS, &EVICTING];
+const SOURCE_REMOVED: Kind = Kind {
+    id: "source-removed",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "{host} has accounts of an account source, but no source",
+    effect: "passwords from before the source work again, also for people who have left since",
+    remedy: "set the host's `source.kind` again, or list the accounts that should stay in `source.local_accounts`",
+};
+
+pub const KINDS: &[&Kind] = &[&OWNERLESS, &EVICTING, &SOURCE_REMOVED];
 
 pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     // Another check reports a database that does not answer.
@@ -30,6 +40,9 @@ pub(super) async fn check(server: &dyn Server) -> Vec<Finding> {
     let mut findings = Vec::new();
     for room in &open.ownerless_rooms {
         findings.push(OWNERLESS.finding(&[("room", room)]));
+    }
+    for host in &open.hosts_without_source {
+        findings.push(SOURCE_REMOVED.finding(&[("host", host)]));
     }
     if open.evicts_by_default {
         findings.push(EVICTING.finding(&[]));

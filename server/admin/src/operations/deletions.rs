@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use eider_config::Config;
-use eider_storage::{Error, Storage};
+use eider_config::{Config, Host};
+use eider_storage::{AccountFilter, AccountSource, Error, Storage};
 use eider_uploads::quota;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -81,6 +81,37 @@ pub struct OpenDecisions {
     pub ownerless_rooms: Vec<String>,
     /// Whether a full quota deletes old files only because an earlier version has created the database.
     pub evicts_by_default: bool,
+    /// The hosts that have accounts of an account source, but no source.
+    #[serde(default)]
+    pub hosts_without_source: Vec<String>,
+}
+
+/// Whether a host without a source has an account that a source has managed, and that the operator has not declared local.
+async fn has_lost_source(storage: &dyn Storage, host: &Host) -> Result<bool, Error> {
+    if host.source.kind.is_some() {
+        return Ok(false);
+    }
+    let declared = &host.source.local_accounts;
+    let limit = u32::try_from(declared.len() + 1).unwrap_or(u32::MAX);
+    for source in AccountSource::ALL {
+        if source == AccountSource::Local {
+            continue;
+        }
+        let filter = AccountFilter {
+            source: Some(source),
+            ..AccountFilter::default()
+        };
+        let accounts = storage
+            .account_select(&host.name, None, &filter, limit)
+            .await?;
+        if accounts
+            .iter()
+            .any(|account| !declared.contains(&account.localpart))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// What waits with this configuration.
@@ -128,6 +159,9 @@ impl Operation for DecisionList {
             let service = host.rooms_domain();
             for name in storage.room_list_ownerless(&service, ROOMS_MAX).await? {
                 open.ownerless_rooms.push(format!("{name}@{service}"));
+            }
+            if has_lost_source(storage, host).await? {
+                open.hosts_without_source.push(host.name.clone());
             }
         }
 

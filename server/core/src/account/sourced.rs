@@ -275,7 +275,7 @@ impl SourcedAccounts {
         }
         // `claim` checks that the account is bound to this person, and binds it if it has no subject yet.
         let is_own = self
-            .claim(login.id, &login.status, source.kind, &person)
+            .claim(account, login.id, &login.status, source.kind, &person)
             .await;
         if !is_own.map_err(|fault| Error::Failed(fault.0))? {
             tracing::warn!(%account, "login refused: {MISMATCH}");

@@ -11,8 +11,10 @@ use eider_sources::{Fault, Found, HostSource, Person, Steps};
 use eider_storage::{AccountId, AccountStatus, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
+use serde_json::json;
 
 use super::SourcedAccounts;
+use crate::automatic;
 
 /// The prefix of all subjects except those of OpenID Connect. The kind of source follows it, because a host can change its
 /// source.
@@ -79,9 +81,11 @@ impl Binding {
 }
 
 impl SourcedAccounts {
-    /// Whether an account belongs to this person. If it is unbound and may be bound, this stores the person's subject.
+    /// Whether an account belongs to this person. If it is unbound and may be bound, this stores the person's subject, and
+    /// records that in the audit log.
     pub(super) async fn claim(
         &self,
+        account: &BareJid,
         id: AccountId,
         status: &AccountStatus,
         kind: SourceKind,
@@ -95,7 +99,13 @@ impl SourcedAccounts {
             Binding::New(subject) => StatusUpdate::Rebind(Some(subject)),
         };
         let updated = self.changes.storage.account_update(id, &update, &[]).await;
-        updated.map_err(Fault::new)
+        let is_bound = updated.map_err(Fault::new)?;
+        if is_bound {
+            let details = json!({ "cause": "the same name in the account source", "account": account.as_str() });
+            let host = Some(account.domain());
+            automatic::record(&*self.changes.storage, host, "account-bound", details).await;
+        }
+        Ok(is_bound)
     }
 
     /// The name of a directory user's account. If the person has several names, it is the one whose account is already bound to
@@ -179,7 +189,7 @@ impl SourcedAccounts {
             }
             let Some(login) = login else { return Ok(None) };
             let is_own = self
-                .claim(login.id, &login.status, source.kind, person)
+                .claim(&account, login.id, &login.status, source.kind, person)
                 .await?;
             Ok(is_own.then_some(name))
         })

@@ -115,8 +115,35 @@ impl SourcedAccounts {
                 if changed.await.is_err() {
                     return;
                 }
+                drop(tasks);
+                for (host, _) in &hosts {
+                    self.report_if_removed(host).await;
+                }
             }
         })
+    }
+
+    /// Tells the operator if a host that had a source has none now, because that may be a mistake in the configuration.
+    async fn report_if_removed(&self, host: &str) {
+        let is_removed = self
+            .config
+            .borrow()
+            .host(host)
+            .is_some_and(|now| now.source.kind.is_none());
+        if is_removed {
+            tracing::warn!(
+                host,
+                "the host no longer has an account source, so its accounts' old passwords work again"
+            );
+            let details = json!({ "cause": "the configuration" });
+            automatic::record(
+                &*self.changes.storage,
+                Some(host),
+                "source-removed",
+                details,
+            )
+            .await;
+        }
     }
 
     /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round
@@ -333,7 +360,9 @@ impl SourcedAccounts {
         }
         // An account is bound to the id of its person in the source, because a name can be given to somebody else. `claim`
         // compares the ids, and binds an account that has none yet.
-        let is_own = self.claim(id, status, source.kind, &person).await?;
+        let is_own = self
+            .claim(account, id, status, source.kind, &person)
+            .await?;
         if is_own && answer == Answer::Allowed {
             self.copy_details(source, account, id, &person).await;
         }
