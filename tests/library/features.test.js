@@ -4,6 +4,8 @@ import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import { text as readText } from "node:stream/consumers";
 import { describe, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { VERIFY_MS } from "../../web/client/src/messages/timeline.js";
 import { deviceOf, equals, library, people, plainSession, WebSocket } from "./support/devices.js";
 import { Eider, eventually, PASSWORD } from "./support/servers.js";
 
@@ -502,6 +504,17 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => invitation(laptop), undefined);
   });
 
+  test("a stranger's group is not joined by a user whom he has made an admin or an owner", async (t) => {
+    for (const role of ["admin", "owner"]) {
+      const [anna, stranger] = await people(t, server, "anna", "stranger");
+      const group = await stranger.chat.groups.create({ name: "Offer", members: [] });
+      await stranger.chat.groups.setRole(group, anna.address, role);
+      await equals(() => anna.chat.groups.invitations.get()[0].from, stranger.address);
+      await joinsBackendGroup(anna);
+      assert.deepEqual(joins(anna, group), []);
+    }
+  });
+
   test("writing to a stranger's group is an answer, also after a restart", async (t) => {
     const [anna, stranger] = await people(t, server, "anna", "stranger");
     const group = await stranger.chat.groups.create({ name: "Offer", members: [anna.address] });
@@ -520,8 +533,10 @@ describe("the API", { concurrency: 3 }, () => {
     const [bert, stranger] = await people(t, server, "bert", "stranger");
     const address = await server.addUser("promoted");
     const group = await bert.chat.groups.create({ name: "Team", members: [] });
-    // A new admin gets no invitation.
+    // A public group sends no invitation.
+    await server.command("room", "set", group, "membersonly=0");
     await bert.chat.groups.setRole(group, address, "admin");
+    await server.command("room", "set", group, "membersonly=1");
     await bert.say(group, "hello");
     const anna = await deviceOf(t, { server, address });
     const isPresent = async () =>
@@ -625,7 +640,8 @@ describe("the API", { concurrency: 3 }, () => {
     await server.command("room", "set", group, "--member", bert.address, "--subscribe");
     await bert.say(group, "hello");
     await equals(() => bert.summary(group).left, false);
-    // After this, nothing else would read the archive again.
+    // A live message has the device's time until the timeline reads the archive. After that, nothing else would read it again.
+    await setTimeout(VERIFY_MS);
     const archived = await (await deviceOf(t, bert)).sees(group, "hello");
     await equals(() => bert.messages(group)[0].time, archived.time);
 

@@ -206,9 +206,12 @@ impl Room {
         if is_occupant || account.localpart().is_none() || new_affiliation == Affiliation::Outcast {
             return None;
         }
-        let is_invited = self.config.members_only
-            && new_affiliation == Affiliation::Member
-            && self.affiliations.of(account) == Affiliation::None;
+        // Clients learn from the invitation who has admitted the user, so no way into the list may skip it: not a higher rank,
+        // an earlier ban, or the membership of her domain.
+        let own_entry = self.affiliations.get(account.as_str());
+        let was_listed = own_entry.is_some_and(|entry| entry.affiliation > Affiliation::None);
+        let is_invited =
+            self.config.members_only && new_affiliation > Affiliation::None && !was_listed;
         let x: Fragment = if is_invited {
             let invite = Element::new("invite", ns::MUC_USER).with_attr("from", self.inviter(by));
             let password = self.config.password.as_deref();
