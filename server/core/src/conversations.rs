@@ -38,6 +38,7 @@ pub(crate) use self::state::NO_STATES;
 pub use self::state::{Bookmarked, Mute, State, States};
 use self::update::{Room, Update};
 use crate::account::cache::{AccountCache, CachedAccount};
+use crate::added_by::AddedBy;
 use crate::messages::stanza_ids::StanzaIds;
 use crate::spec::Component;
 
@@ -199,6 +200,7 @@ impl Conversations {
                 blocked: account.blocked_occupants(&membership.jid),
                 is_subscribed: subscription.is_some(),
                 is_members_only: readable.is_members_only,
+                is_added_by_user: AddedBy::of(entry) == Some(AddedBy::User),
                 jid: membership.jid,
             });
         }

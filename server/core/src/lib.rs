@@ -1,6 +1,7 @@
 //! The state and rules that all protocols share: accounts, sessions, messages, presence, and messages between cluster members.
 
 pub mod account;
+pub mod added_by;
 pub mod automatic;
 pub mod ban_lists;
 pub mod conversations;

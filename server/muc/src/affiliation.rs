@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use eider_core::added_by::AddedBy;
 use eider_storage::{Position, RoomAffiliation, RoomSubscription};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
@@ -27,6 +28,8 @@ pub struct Entry {
     pub hats: String,
     /// Whether the account's voice was revoked. Leaving the room or unregistering does not end that.
     pub is_muted: bool,
+    /// Who has begun the membership, if that is known. It ends with the membership.
+    pub added_by: Option<AddedBy>,
     /// Where the archive ended when the membership or subscription began. A room that hides its history shows only later
     /// messages.
     pub since: Position,
@@ -36,11 +39,12 @@ pub struct Entry {
 
 impl Entry {
     /// An entry without an affiliation or a nickname, with the hats, the mute and the subscription of `known`. `stored` drops the
-    /// subscription unless the caller sets a nickname.
+    /// subscription unless the caller sets a nickname, and `added_by` unless the caller continues the membership.
     pub fn unaffiliated(known: Option<&Entry>) -> Entry {
         Entry {
             hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
             is_muted: known.is_some_and(|entry| entry.is_muted),
+            added_by: known.and_then(|entry| entry.added_by),
             subscription: known.and_then(|entry| entry.subscription),
             ..Entry::default()
         }
@@ -70,6 +74,11 @@ impl Entry {
         if self.is_muted && self.affiliation < Affiliation::Admin {
             hats.push(MUTED);
         }
+        if let Some(origin) = self.added_by
+            && self.affiliation >= Affiliation::Member
+        {
+            hats.push(origin.mark());
+        }
 
         RoomAffiliation {
             jid: jid.to_owned(),
@@ -87,7 +96,7 @@ impl From<&RoomAffiliation> for Entry {
     fn from(stored: &RoomAffiliation) -> Entry {
         let mut hats: Vec<&str> = stored.hats.split_whitespace().collect();
         let is_muted = hats.contains(&MUTED);
-        hats.retain(|uri| *uri != MUTED);
+        hats.retain(|uri| *uri != MUTED && AddedBy::from_mark(uri).is_none());
 
         Entry {
             affiliation: Affiliation::from_name(&stored.affiliation).unwrap_or_default(),
@@ -96,6 +105,7 @@ impl From<&RoomAffiliation> for Entry {
             reason: stored.reason.clone(),
             hats: hats.join(" "),
             is_muted,
+            added_by: AddedBy::of(stored),
             since: stored.since,
             subscription: stored.subscription.filter(|_| stored.nick.is_some()),
         }
@@ -158,6 +168,18 @@ impl Affiliations {
             || is_unaffiliated
         {
             self.by_jid.insert(new.jid.clone(), entry);
+        }
+    }
+
+    /// Records `origin` in those of the changed `rows` that begin a membership.
+    pub fn record_new_members(&self, rows: &mut [RoomAffiliation], origin: AddedBy) {
+        for row in rows {
+            let mut entry = Entry::from(&*row);
+            let was_member = self.own(&row.jid) >= Affiliation::Member;
+            if entry.affiliation >= Affiliation::Member && !was_member {
+                entry.added_by = Some(origin);
+                row.hats = entry.stored(&row.jid).hats;
+            }
         }
     }
 
@@ -305,4 +327,37 @@ pub fn check_holder(jid: &BareJid, affiliation: Affiliation) -> Result<(), Stanz
     }
     let text = "a domain can be a member or be banned, but cannot be an admin or owner";
     Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const JID: &str = "romeo@example.org";
+
+    /// Gives `JID` an affiliation as a room does, and returns the stored row.
+    fn change(all: &mut Affiliations, affiliation: Affiliation, by: AddedBy) -> RoomAffiliation {
+        let entry = Entry {
+            affiliation,
+            ..Entry::unaffiliated(all.get(JID))
+        };
+        let mut rows = [entry.stored(JID)];
+        all.record_new_members(&mut rows, by);
+        let [row] = rows;
+        all.set(&row);
+        row
+    }
+
+    #[test]
+    fn the_origin_of_a_membership_lasts_as_long_as_the_membership() {
+        let mut all = Affiliations::default();
+        change(&mut all, Affiliation::Admin, AddedBy::User);
+        let promoted = change(&mut all, Affiliation::Owner, AddedBy::Operator);
+        assert_eq!(AddedBy::of(&promoted), Some(AddedBy::User));
+        assert_eq!(all.with_hats().count(), 0);
+
+        assert!(change(&mut all, Affiliation::None, AddedBy::User).is_none());
+        let added = change(&mut all, Affiliation::Member, AddedBy::Operator);
+        assert_eq!(AddedBy::of(&added), Some(AddedBy::Operator));
+    }
 }

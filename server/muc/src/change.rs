@@ -11,6 +11,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use eider_core::added_by::AddedBy;
 use eider_storage::{Position, RoomAffiliation, RoomGone, RoomSettings};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -110,7 +111,7 @@ struct Removal {
 
 impl Room {
     /// Completes a change before it is stored: ends the subscriptions and reserved nicknames of unaffiliated users who could no
-    /// longer join, and records mutes and the archive position at which new memberships begin.
+    /// longer join, and records mutes, who has begun new memberships, and at which archive position.
     pub(crate) fn complete(&self, change: &mut Change, update: &mut Update) {
         let (config, ranks) = match update {
             Update::RankChanges(ranks) => (&self.config, ranks),
@@ -120,6 +121,10 @@ impl Room {
         self.affiliations
             .end_lapsed(config, &mut ranks.affiliations);
         self.add_mutes(ranks);
+        if ranks.by.is_some() {
+            self.affiliations
+                .record_new_members(&mut ranks.affiliations, AddedBy::User);
+        }
         for new in &mut ranks.affiliations {
             let before = self.affiliations.row(&new.jid);
             new.set_positions(before.as_ref(), Position(self.live_position().position));

@@ -4,6 +4,7 @@
 //! `Room::apply_operator_change` with a loaded room. The operator's settings are turned into a submitted configuration form
 //! (XEP-0045 §10.2), so that they are validated exactly like those from an owner's client.
 
+use eider_core::added_by::AddedBy;
 use eider_core::presence::RoomChange;
 use eider_storage::{RoomAffiliation, RoomSettings};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -103,6 +104,7 @@ fn apply_change(
     known.end_lapsed(&config, &mut affiliations);
     known.add_subscriptions(&config, &change.subscriptions, &mut affiliations)?;
     known.set_mutes(&change.mutes, &mut affiliations)?;
+    known.record_new_members(&mut affiliations, AddedBy::Operator);
     Ok((config, affiliations))
 }
 

@@ -155,6 +155,7 @@ fn details(conversation: &Conversation, name: Option<&str>) -> String {
     let element = differences
         .to_element()
         .with_attr_opt("left", state.has_left.then_some("true"))
+        .with_attr_opt("added-by", conversation.is_added_by_user.then_some("user"))
         .with_attr_opt("name", name);
     if element.attrs().is_empty() {
         return String::new();

@@ -40,6 +40,8 @@ pub struct Conversation {
     /// Whether it is a room to whose messages the account is subscribed.
     pub is_subscribed: bool,
     pub is_members_only: bool,
+    /// Whether it is a room of which a user, who may be a stranger, has made the account a member.
+    pub is_added_by_user: bool,
 }
 
 /// The sort key of the conversation list. The order is descending: pinned conversations first, and then the newest.
@@ -140,6 +142,7 @@ impl Entries<'_> {
             state,
             is_subscribed,
             is_members_only: room.is_some_and(|room| room.is_members_only),
+            is_added_by_user: room.is_some_and(|room| room.is_added_by_user),
         })
     }
 }

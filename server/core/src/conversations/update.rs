@@ -48,6 +48,7 @@ pub(super) struct Room {
     pub blocked: Vec<String>,
     pub is_subscribed: bool,
     pub is_members_only: bool,
+    pub is_added_by_user: bool,
 }
 
 /// One update of one account's list.

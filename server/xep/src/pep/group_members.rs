@@ -1,10 +1,12 @@
 //! XEP-0384 0.3 §4.2: sends OMEMO device lists among the local members of a private room, who need not be contacts.
 //!
 //! Apps read a non-contact's list only once, and would never encrypt for her later devices. Anybody can make a user a member of a
-//! room, or subscribe her to it, so both users must have *accepted* the room, which their bookmarks show.
+//! room, or subscribe her to it, so both users must have *accepted* the room, which their bookmarks show. An operator who adds a
+//! user accepts for her.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eider_core::added_by::AddedBy;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Delivery;
 use eider_pubsub::{Audience as _, Notice, Problem};
@@ -23,6 +25,14 @@ use super::{Pep, now, token};
 const ROOMS_MAX: u32 = 200;
 /// The most members of all these rooms together. Each takes several queries. A room that has more by itself is ignored.
 const MEMBERS_MAX: usize = 300;
+
+/// The rooms that an account has accepted, and of which another user is a member too.
+#[derive(Default)]
+struct SharedRooms {
+    rooms: Vec<String>,
+    /// Whether an operator has added the other user to one of them.
+    is_added_by_operator: bool,
+}
 
 /// Whether the room is members-only and shows real addresses, as encryption requires.
 fn is_private(room: &RoomRecord) -> bool {
@@ -83,7 +93,7 @@ impl Pep {
     }
 
     async fn notify_all_rooms(&self, account: &BareJid) -> Result<(), Error> {
-        let rooms = self.private_rooms(account).await?;
+        let rooms = self.accepted_rooms(account).await?;
         self.notify_members(account, &rooms).await
     }
 
@@ -91,11 +101,15 @@ impl Pep {
         if self.device_list(account).await?.is_none() {
             return Ok(());
         }
-        let rooms = [room.to_owned()];
+        let rooms = self.bookmarked_rooms(account, &[room.to_owned()]).await?;
         self.notify_members(account, &rooms).await
     }
 
-    async fn notify_members(&self, account: &BareJid, rooms: &[String]) -> Result<(), Error> {
+    async fn notify_members(
+        &self,
+        account: &BareJid,
+        rooms: &BTreeSet<String>,
+    ) -> Result<(), Error> {
         let accounts = self.accounts();
         let members = self.fellow_members(account, rooms).await?;
 
@@ -140,7 +154,7 @@ impl Pep {
         if to.account.is_none() || !nodes.iter().any(|node| node == ns::OMEMO_OLD_DEVICES) {
             return Ok(());
         }
-        let rooms = self.private_rooms(&to.bare).await?;
+        let rooms = self.accepted_rooms(&to.bare).await?;
         for (member, shared) in self.fellow_members(&to.bare, &rooms).await? {
             if !self.has_accepted_any(&member, &shared).await?
                 || !self.needs_list(&to.bare, &member).await?
@@ -175,47 +189,68 @@ impl Pep {
         is_shown.map_err(Problem::into_storage)
     }
 
-    /// The private rooms of which the account is a member, whether or not it has accepted them.
-    async fn private_rooms(&self, account: &BareJid) -> Result<Vec<String>, Error> {
+    /// The private rooms that the account has accepted.
+    async fn accepted_rooms(&self, account: &BareJid) -> Result<BTreeSet<String>, Error> {
         let storage = self.parts.cache.storage();
         let memberships = storage
             .room_memberships(account.as_str(), MembershipFilter::All, "", ROOMS_MAX)
             .await?;
-        let private = memberships
-            .into_iter()
-            .filter(|membership| is_private(&membership.room));
-        Ok(private.map(|membership| membership.jid).collect())
+
+        let mut accepted = BTreeSet::new();
+        let mut others = Vec::new();
+        for membership in memberships {
+            if !is_private(&membership.room) {
+                continue;
+            }
+            if AddedBy::of(&membership.entry) == Some(AddedBy::Operator) {
+                accepted.insert(membership.jid);
+            } else {
+                others.push(membership.jid);
+            }
+        }
+        accepted.extend(self.bookmarked_rooms(account, &others).await?);
+        Ok(accepted)
     }
 
-    /// The other local members of those `rooms` that the account has accepted, each with the rooms that they share. The caller
+    /// The other local members of `rooms`, which the account has accepted, each with the rooms that they share. The caller
     /// checks that the other member has accepted one too.
     async fn fellow_members(
         &self,
         account: &BareJid,
-        rooms: &[String],
-    ) -> Result<BTreeMap<BareJid, Vec<String>>, Error> {
-        let mut shared_rooms = BTreeMap::<BareJid, Vec<String>>::new();
-        for room in self.accepted_rooms(account, rooms).await? {
-            let members = self.local_members(&room).await?;
-            if members.len() > MEMBERS_MAX || !members.contains(account) {
+        rooms: &BTreeSet<String>,
+    ) -> Result<BTreeMap<BareJid, SharedRooms>, Error> {
+        let mut shared_rooms = BTreeMap::<BareJid, SharedRooms>::new();
+        for room in rooms {
+            let members = self.local_members(room).await?;
+            if members.len() > MEMBERS_MAX || !members.contains_key(account) {
                 continue;
             }
-            for member in members {
+            for (member, added_by) in members {
                 let fits = shared_rooms.len() < MEMBERS_MAX || shared_rooms.contains_key(&member);
                 if fits && member.as_str() != account.as_str() {
-                    shared_rooms.entry(member).or_default().push(room.clone());
+                    let shared = shared_rooms.entry(member).or_default();
+                    shared.rooms.push(room.clone());
+                    shared.is_added_by_operator |= added_by == Some(AddedBy::Operator);
                 }
             }
         }
         Ok(shared_rooms)
     }
 
-    async fn has_accepted_any(&self, account: &BareJid, rooms: &[String]) -> Result<bool, Error> {
-        Ok(!self.accepted_rooms(account, rooms).await?.is_empty())
+    async fn has_accepted_any(
+        &self,
+        account: &BareJid,
+        shared: &SharedRooms,
+    ) -> Result<bool, Error> {
+        if shared.is_added_by_operator {
+            return Ok(true);
+        }
+        let bookmarked = self.bookmarked_rooms(account, &shared.rooms).await?;
+        Ok(!bookmarked.is_empty())
     }
 
     /// Those of `rooms` that the account's clients join by themselves.
-    async fn accepted_rooms(
+    async fn bookmarked_rooms(
         &self,
         account: &BareJid,
         rooms: &[String],
@@ -232,25 +267,25 @@ impl Pep {
     }
 
     /// There are none if the room is not private.
-    async fn local_members(&self, room: &str) -> Result<Vec<BareJid>, Error> {
+    async fn local_members(&self, room: &str) -> Result<BTreeMap<BareJid, Option<AddedBy>>, Error> {
         let Some((name, service)) = room.split_once('@') else {
-            return Ok(Vec::new());
+            return Ok(BTreeMap::new());
         };
         let storage = self.parts.cache.storage();
         let found = storage.room_find(service, name, now()).await?;
         let Some(RoomFound::Room(record, affiliations, _)) = found else {
-            return Ok(Vec::new());
+            return Ok(BTreeMap::new());
         };
         if !is_private(&record) {
-            return Ok(Vec::new());
+            return Ok(BTreeMap::new());
         }
 
         let config = self.parts.config.borrow();
         let members = affiliations
             .iter()
             .filter(|row| row.takes_part())
-            .filter_map(|row| BareJid::parse(&row.jid).ok())
-            .filter(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some())
+            .filter_map(|row| Some((BareJid::parse(&row.jid).ok()?, AddedBy::of(row))))
+            .filter(|(jid, _)| jid.localpart().is_some() && config.host(jid.domain()).is_some())
             .collect();
         Ok(members)
     }

@@ -3,6 +3,7 @@
 use eider_base::clock;
 use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
 use eider_core::account::{assigned_names, profile, user_search};
+use eider_core::added_by::AddedBy;
 use eider_muc::RoomConfig;
 use eider_storage::{
     AccountId, AccountSource, ContactPolicy, DevicePassword, Error, Profile, RoomAffiliation,
@@ -80,8 +81,12 @@ pub async fn get(
 ) -> Result<Option<String>, Error> {
     if name == HATS {
         let (_, config, affiliations) = room(storage, owner).await?;
-        let worn = affiliations.into_iter().filter(|one| !one.hats.is_empty());
-        let worn: Vec<_> = worn.map(|one| (one.jid, one.hats)).collect();
+        // With a record for each member, a large room's setting would exceed the size that an import accepts.
+        let worn: Vec<_> = affiliations
+            .into_iter()
+            .map(|one| (one.jid, AddedBy::strip(&one.hats)))
+            .filter(|(_, hats)| !hats.is_empty())
+            .collect();
         return Ok(encode((config.hats, worn)));
     }
     if name == PROFILE {
@@ -207,7 +212,15 @@ async fn put_hats(
     // Only the rows whose hats change are written. The JIDs that then remain in `worn` have no row yet.
     affiliations.retain_mut(|one| {
         let hats = worn.remove(&one.jid).unwrap_or_default();
-        std::mem::replace(&mut one.hats, hats) != one.hats
+        if hats == AddedBy::strip(&one.hats) {
+            return false;
+        }
+        let mut words: Vec<&str> = hats.split_whitespace().collect();
+        if let Some(origin) = AddedBy::of(one) {
+            words.push(origin.mark());
+        }
+        one.hats = words.join(" ");
+        true
     });
     for (jid, hats) in worn {
         affiliations.push(RoomAffiliation {
