@@ -515,6 +515,25 @@ describe("the API", { concurrency: 3 }, () => {
     }
   });
 
+  test("a stranger's group is not joined by a user whom he has added without an invitation", async (t) => {
+    const [stranger] = await people(t, server, "stranger");
+    const address = await server.addUser("uninvited");
+    const group = await stranger.chat.groups.create({ name: "Offer", members: [] });
+    // A public group sends no invitation.
+    await server.command("room", "set", group, "membersonly=0");
+    await stranger.chat.groups.setRole(group, address, "member");
+    await server.command("room", "set", group, "membersonly=1");
+    await stranger.say(group, "buy now");
+
+    const anna = await deviceOf(t, { server, address });
+    await anna.sees(group, "buy now");
+    await joinsBackendGroup(anna);
+    assert.deepEqual(joins(anna, group), []);
+
+    await anna.chat.groups.join(group);
+    assert.notDeepEqual(joins(anna, group), []);
+  });
+
   test("writing to a stranger's group is an answer, also after a restart", async (t) => {
     const [anna, stranger] = await people(t, server, "anna", "stranger");
     const group = await stranger.chat.groups.create({ name: "Offer", members: [anna.address] });
@@ -535,7 +554,7 @@ describe("the API", { concurrency: 3 }, () => {
     const group = await bert.chat.groups.create({ name: "Team", members: [] });
     // A public group sends no invitation.
     await server.command("room", "set", group, "membersonly=0");
-    await bert.chat.groups.setRole(group, address, "admin");
+    await server.command("room", "set", group, "--member", address);
     await server.command("room", "set", group, "membersonly=1");
     await bert.say(group, "hello");
     const anna = await deviceOf(t, { server, address });

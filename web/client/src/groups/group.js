@@ -80,6 +80,10 @@ export class Group {
         return this.#facts.listing === 'member';
     }
 
+    get isAddedByUser() {
+        return Boolean(this.#facts.isAddedByUser);
+    }
+
     /** Whether the user has answered by writing, and no bookmark records that yet. */
     get needsBookmark() {
         return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
@@ -121,10 +125,11 @@ export class Group {
 
     /** Joins or leaves if the membership changes. @param {Facts} changes */
     learn(changes) {
-        const { membership, wantsJoin, isListed } = this;
+        const { membership, wantsJoin, isListed, isAddedByUser } = this;
         this.#facts = { ...this.#facts, ...changes };
         if (this.wantsJoin !== wantsJoin) this.update();
-        if (this.membership !== membership) this.#groups.changed.emit(this.address);
+        if (this.membership !== membership || this.isAddedByUser !== isAddedByUser)
+            this.#groups.changed.emit(this.address);
         if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
     }
 

@@ -28,15 +28,15 @@ export function followInviters({ session, groups, contacts }) {
     const isBlocked = (address) =>
         contacts.blocked.get().some((one) => one === address || one === domainOf(address));
 
-    /** An invitation by a command or the API names the group itself. @param {Group} group */
+    /**
+     * An invitation by a command or the API names the group itself. So does a missing one, unless the room knows better.
+     * @param {Group} group
+     */
     function isTrusted(group) {
         const inviter = inviterOf(group, invitations.get(group));
         if (isBlocked(inviter)) return false;
-        return (
-            inviter === group.address ||
-            inviter === session.account ||
-            contacts.seesPresence(inviter)
-        );
+        if (inviter === group.address) return !group.isAddedByUser;
+        return inviter === session.account || contacts.seesPresence(inviter);
     }
 
     /** @param {Connection} connection @param {Group} group */

@@ -8,6 +8,7 @@ import { isTrue } from '../protocol/xml.js';
  * @property {boolean} [isSubscribed]
  * @property {'member' | 'left'} [listing] What the conversation list says.
  * @property {boolean} [isAdded] A private group has made the user a member, which its invitation announces.
+ * @property {boolean} [isAddedByUser] The conversation list says that a user, not an operator, has made her a member.
  * @property {boolean} [isInviterTrusted] See inviters.js.
  * @property {boolean} [hasWritten] The user has sent a message there, which counts as an answer.
  * @property {boolean} [isRemoved] It has refused or removed the user's session.

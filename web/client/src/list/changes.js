@@ -22,7 +22,10 @@ export function followChanges(parts) {
         const entry = entries.get(address);
         // A deleted conversation leaves the list, but its next message must still arrive.
         if (entry?.isGroup && !entries.isOutdated(address))
-            groups.get(address).learn({ listing: entry.left ? 'left' : 'member' });
+            groups.get(address).learn({
+                listing: entry.left ? 'left' : 'member',
+                isAddedByUser: entry.isAddedByUser,
+            });
     }
 
     feed.arrived.on((arrival) => receive(parts, arrival));

@@ -19,6 +19,7 @@ import { isTrue } from '../protocol/xml.js';
  * @property {boolean} isGroup
  * @property {boolean} isInvitation Whether its latest message is an invitation from that address.
  * @property {boolean} left
+ * @property {boolean} [isAddedByUser] Whether a user, and not an operator, is known to have made the account a member.
  * @property {number} [mutedUntil]
  * @property {number} unread
  * @property {import('../messages/record.js').MessageRecord} [latest]
@@ -134,6 +135,7 @@ export async function readEntries(results, groups) {
                 message?.attrs.from === address &&
                 Boolean(message.getChild('x', ns.MUC_USER)?.getChild('invite')),
             left: isTrue(state?.attrs.left),
+            isAddedByUser: state?.attrs['added-by'] === 'user' || undefined,
             mutedUntil: Date.parse(state?.attrs['muted-until'] ?? '') || undefined,
             unread: Number(entry?.attrs.unread) || 0,
             latest,
