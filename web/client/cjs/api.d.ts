@@ -58,6 +58,8 @@ export interface Reason {
     code: string;
     /** An explanation in English. */
     message: string;
+    /** With `upload-failed`, if the account's quota is full: the bytes that its files take, and may take. */
+    quota?: { used: number; max: number };
 }
 
 export class ChatError extends Error implements Reason {
@@ -94,8 +96,15 @@ export interface Chat {
     onMessage(listener: (message: Message) => void): () => void;
     /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
     onRetraction(listener: (conversation: string) => void): () => void;
-    /** The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. */
-    search(words: string, options?: { conversation?: string }): Promise<Message[]>;
+    /**
+     * The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. A named
+     * conversation that is or was encrypted, or any with `onDevice`, is searched on the device, so the server does not get the
+     * words. That covers the newest 1,000 rows of its archive.
+     */
+    search(
+        words: string,
+        options?: { conversation?: string; onDevice?: boolean },
+    ): Promise<Message[]>;
     /** The size of the largest file that the server accepts, if it has stated that. */
     maxFileBytes(): number | undefined;
 
@@ -213,7 +222,7 @@ export interface Conversation {
     /**
      * Sends the text and files of a message from any conversation. A file on the user's server is uploaded again, so that it
      * outlasts the original. Of any other, the URL is sent. An encrypted message needs `mayBeUnencrypted` for a conversation
-     * that is not encrypted.
+     * that is not encrypted. Its file is then downloaded from any site, because its URL has the key.
      */
     forward(
         message: Message,
@@ -237,9 +246,10 @@ export interface Conversation {
     /**
      * Marks everything up to this message as read, on all devices, and ends `markedUnread`. It can be the user's own message.
      * A contact learns that, and so does a private group of up to 32 people. Undecrypted messages and files without a URL
-     * remain unread, unless a readable message follows them.
+     * remain unread, unless a readable message follows them. With `includesUnreadable`, which is for the user's explicit choice,
+     * they count as read, but their senders are not told.
      */
-    markRead(message: Message): void;
+    markRead(message: Message, options?: { includesUnreadable?: boolean }): void;
     setFlags(flags: Partial<Flags>): Promise<void>;
     /** Hides the history from this user, permanently. */
     delete(): Promise<void>;
@@ -322,6 +332,8 @@ export interface Message {
         device?: number;
         /** With `untrusted`, the text may not be the sender's. With the others, the message is `unsupported`. */
         problem?: 'untrusted' | 'not-for-this-device' | 'failed';
+        /** With `not-for-this-device`: it was sent before this device had keys. */
+        isEarlier?: boolean;
     };
     /** Others' messages are always `sent`. `delivered` and `read` occur only in one-to-one chats. */
     state: 'queued' | 'sent' | 'delivered' | 'read' | 'failed' | 'unconfirmed';

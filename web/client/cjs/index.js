@@ -18,15 +18,15 @@ var __copyProps = (to, from, except, desc) => {
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
 var index_exports = {};
 __export(index_exports, {
-  ChatError: () => import_chunk_RJOSATGT.ChatError,
+  ChatError: () => import_chunk_HUDY23FY.ChatError,
   createChat: () => createChat,
   indexedDbStore: () => indexedDbStore,
   memoryStore: () => memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_LGJ4LO25 = require("./chunk-LGJ4LO25.js");
-var import_chunk_RJOSATGT = require("./chunk-RJOSATGT.js");
+var import_chunk_J6IU6K4O = require("./chunk-J6IU6K4O.js");
+var import_chunk_HUDY23FY = require("./chunk-HUDY23FY.js");
 function decryptRows(cipher, rows, source = "archive") {
   return Promise.all(
     rows.map(async ({ id, record, stanza }) => {
@@ -36,36 +36,36 @@ function decryptRows(cipher, rows, source = "archive") {
   );
 }
 function assertCipher(cipher, entry) {
-  const needsCipher = entry.isEncrypted || (0, import_chunk_LGJ4LO25.isEncryptedUrl)(entry.url ?? entry.uri);
+  const needsCipher = entry.isEncrypted || (0, import_chunk_J6IU6K4O.isEncryptedUrl)(entry.url ?? entry.uri);
   if (needsCipher && !cipher)
-    throw new import_chunk_RJOSATGT.ChatError("cannot-encrypt", "This client was started without encryption.");
+    throw new import_chunk_HUDY23FY.ChatError("cannot-encrypt", "This client was started without encryption.");
 }
 async function stanzaFor(cipher, connection, entry, isGroup) {
   assertCipher(cipher, entry);
-  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_LGJ4LO25.compose)(entry, isGroup);
+  return await cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_J6IU6K4O.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_LGJ4LO25.randomId)();
+  const id = (0, import_chunk_J6IU6K4O.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
-    if (from === to && stanza.getChild("result", import_chunk_RJOSATGT.MAM)?.attrs.queryid === id)
+    if (from === to && stanza.getChild("result", import_chunk_HUDY23FY.MAM)?.attrs.queryid === id)
       results.push(stanza);
   });
   const fin = await connection.request(type, payload(id), to, id).finally(stop);
   return { results, fin };
 }
 function readRow(stanza, reader) {
-  const result = stanza.getChild("result", import_chunk_RJOSATGT.MAM);
+  const result = stanza.getChild("result", import_chunk_HUDY23FY.MAM);
   const forwarded = result?.getChild("forwarded");
   const message = forwarded?.getChild("message");
   const id = result?.attrs.id ?? "";
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_LGJ4LO25.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_J6IU6K4O.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
@@ -94,26 +94,26 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_LGJ4LO25.form)({
-      FORM_TYPE: import_chunk_RJOSATGT.MAM,
+    const filter = (0, import_chunk_J6IU6K4O.form)({
+      FORM_TYPE: import_chunk_HUDY23FY.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
       "{urn:xmpp:fulltext:0}fulltext": words,
       "{urn:eider:mam:0}changes-of": changesOf
     });
-    const paging = (0, import_chunk_LGJ4LO25.export_xml)(
+    const paging = (0, import_chunk_J6IU6K4O.export_xml)(
       "set",
-      { xmlns: import_chunk_RJOSATGT.RSM },
-      (0, import_chunk_LGJ4LO25.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_LGJ4LO25.export_xml)("before", {}, before),
-      after && (0, import_chunk_LGJ4LO25.export_xml)("after", {}, after)
+      { xmlns: import_chunk_HUDY23FY.RSM },
+      (0, import_chunk_J6IU6K4O.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_J6IU6K4O.export_xml)("before", {}, before),
+      after && (0, import_chunk_J6IU6K4O.export_xml)("after", {}, after)
     );
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MAM, queryid }, filter, paging)
-    ).catch(import_chunk_RJOSATGT.expectReturn);
+      (queryid) => (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.MAM, queryid }, filter, paging)
+    ).catch(import_chunk_HUDY23FY.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
     const rows = results.map((result) => readRow(result, reader)).map(({ id, record, stanza }) => {
@@ -123,7 +123,7 @@ var Archive = class {
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
     return {
       rows: rows.slice(deleted),
-      isComplete: (0, import_chunk_LGJ4LO25.isTrue)(fin?.attrs.complete) || rows.length === 0 || deleted > 0
+      isComplete: (0, import_chunk_J6IU6K4O.isTrue)(fin?.attrs.complete) || rows.length === 0 || deleted > 0
     };
   }
   /**
@@ -143,13 +143,13 @@ var Archive = class {
         return { rows, isFound: position >= 0, isComplete: page.isComplete };
       }
       if (rows[0].id === before)
-        throw new import_chunk_RJOSATGT.ChatError("unsupported", "The archive does not support paging.");
+        throw new import_chunk_HUDY23FY.ChatError("unsupported", "The archive does not support paging.");
     }
   }
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("prefs", { xmlns: import_chunk_RJOSATGT.MAM })).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_J6IU6K4O.export_xml)("prefs", { xmlns: import_chunk_HUDY23FY.MAM })).catch(import_chunk_HUDY23FY.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -165,15 +165,15 @@ function readFlags(state) {
     /** @type {const} */
     ["pinned", "muted", "archived"]
   ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_LGJ4LO25.isTrue)(attrs[name]);
+    if (attrs[name]) flags[name] = (0, import_chunk_J6IU6K4O.isTrue)(attrs[name]);
   }
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_LGJ4LO25.isTrue)(attrs.read);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_J6IU6K4O.isTrue)(attrs.read);
   return flags;
 }
 function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) {
   const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_LGJ4LO25.export_xml)("conversation", {
-    xmlns: import_chunk_RJOSATGT.CONVERSATIONS,
+  return (0, import_chunk_J6IU6K4O.export_xml)("conversation", {
+    xmlns: import_chunk_HUDY23FY.CONVERSATIONS,
     jid,
     pinned,
     muted,
@@ -183,27 +183,27 @@ function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) 
   });
 }
 async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_LGJ4LO25.export_xml)("mute", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const list = await session.cache.get(connection, (0, import_chunk_J6IU6K4O.export_xml)("mute", { xmlns: import_chunk_HUDY23FY.EIDER_PUSH })).catch(import_chunk_HUDY23FY.ignoreRefusal);
   return list?.getChildren("chat").map(({ attrs }) => attrs.jid ?? "") ?? [];
 }
 async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_LGJ4LO25.export_xml)(
+  const paging = (0, import_chunk_J6IU6K4O.export_xml)(
     "set",
-    { xmlns: import_chunk_RJOSATGT.RSM },
-    (0, import_chunk_LGJ4LO25.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_LGJ4LO25.export_xml)("after", {}, after)
+    { xmlns: import_chunk_HUDY23FY.RSM },
+    (0, import_chunk_J6IU6K4O.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_J6IU6K4O.export_xml)("after", {}, after)
   );
-  const items = addresses.map((jid) => (0, import_chunk_LGJ4LO25.export_xml)("item", { jid }));
-  const request = (0, import_chunk_LGJ4LO25.export_xml)(
+  const items = addresses.map((jid) => (0, import_chunk_J6IU6K4O.export_xml)("item", { jid }));
+  const request = (0, import_chunk_J6IU6K4O.export_xml)(
     "inbox",
-    { xmlns: import_chunk_RJOSATGT.INBOX },
-    (0, import_chunk_LGJ4LO25.export_xml)("select", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS }, items),
+    { xmlns: import_chunk_HUDY23FY.INBOX },
+    (0, import_chunk_J6IU6K4O.export_xml)("select", { xmlns: import_chunk_HUDY23FY.CONVERSATIONS }, items),
     paging
   );
   const { results, fin } = await collect(connection, "get", connection.account, () => request);
   return {
     results,
-    hasVersions: Boolean(fin?.getChild("select", import_chunk_RJOSATGT.CONVERSATIONS)),
+    hasVersions: Boolean(fin?.getChild("select", import_chunk_HUDY23FY.CONVERSATIONS)),
     isComplete: fin?.attrs.complete !== "false",
     /** The number of selected conversations on all pages. */
     count: Number(fin?.getChild("set")?.getChildText("count") ?? Infinity),
@@ -217,28 +217,29 @@ async function readLatest(result, groups) {
     const [{ record }] = await decryptRows(groups.cipher, [row], "list");
     return record;
   } catch (error) {
-    if (error instanceof import_chunk_RJOSATGT.ChatError) throw error;
-    (0, import_chunk_RJOSATGT.logUnexpected)(error);
+    if (error instanceof import_chunk_HUDY23FY.ChatError) throw error;
+    (0, import_chunk_HUDY23FY.logUnexpected)(error);
     return row.record;
   }
 }
 async function readEntries(results, groups) {
   const entries = /* @__PURE__ */ new Map();
   for (const result of results) {
-    const entry = result.getChild("entry", import_chunk_RJOSATGT.INBOX);
+    const entry = result.getChild("entry", import_chunk_HUDY23FY.INBOX);
     const address = entry?.attrs.jid ?? "";
-    const state = entry?.getChild("conversation", import_chunk_RJOSATGT.CONVERSATIONS);
+    const state = entry?.getChild("conversation", import_chunk_HUDY23FY.CONVERSATIONS);
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     const isGroup = message?.attrs.type === "groupchat";
     if (isGroup) groups.get(address);
     const latest = await readLatest(result, groups);
     const fields = {
       ...readFlags(state),
-      version: entry?.getChild("version", import_chunk_RJOSATGT.CONVERSATIONS)?.text(),
+      version: entry?.getChild("version", import_chunk_HUDY23FY.CONVERSATIONS)?.text(),
       name: state?.attrs.name,
       isGroup,
-      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_LGJ4LO25.isTrue)(state?.attrs.left),
+      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChild("invite")),
+      left: (0, import_chunk_J6IU6K4O.isTrue)(state?.attrs.left),
+      isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
       mutedUntil: Date.parse(state?.attrs["muted-until"] ?? "") || void 0,
       unread: Number(entry?.attrs.unread) || 0,
       latest
@@ -267,7 +268,7 @@ async function changeFlags(parts, address, change) {
   try {
     await connection.request("set", changeRequest(address, change));
   } catch (error) {
-    if (!group?.bookmark || !(error instanceof import_chunk_RJOSATGT.ChatError) || error.code !== "item-not-found")
+    if (!group?.bookmark || !(error instanceof import_chunk_HUDY23FY.ChatError) || error.code !== "item-not-found")
       throw error;
     isListed = false;
     const pinned = change.deleted ? false : change.pinned;
@@ -284,7 +285,7 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const page = await new Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const page = await new Archive(connection, groups, group.address).page({ before: "", max: 1 }).catch(import_chunk_HUDY23FY.ignoreRefusal);
     const row = page?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
@@ -296,23 +297,23 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_LGJ4LO25.readPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_J6IU6K4O.readPrivate)(connection, import_chunk_HUDY23FY.BOOKMARKS, address))?.getChild(
     "conference",
-    import_chunk_RJOSATGT.BOOKMARKS
+    import_chunk_HUDY23FY.BOOKMARKS
   );
   if (!stored) return;
   const extensions = stored.getChild("extensions");
-  const old = extensions?.getChild("marks", import_chunk_RJOSATGT.EIDER_CLIENT);
-  const marks = (0, import_chunk_LGJ4LO25.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_RJOSATGT.EIDER_CLIENT });
+  const old = extensions?.getChild("marks", import_chunk_HUDY23FY.EIDER_CLIENT);
+  const marks = (0, import_chunk_J6IU6K4O.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_HUDY23FY.EIDER_CLIENT });
   const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
   const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_LGJ4LO25.export_xml)(
+  const bookmark = (0, import_chunk_J6IU6K4O.export_xml)(
     "conference",
     stored.attrs,
     settings,
-    (0, import_chunk_LGJ4LO25.export_xml)("extensions", {}, otherExtensions, marks)
+    (0, import_chunk_J6IU6K4O.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_LGJ4LO25.publishPrivate)(connection, import_chunk_RJOSATGT.BOOKMARKS, (0, import_chunk_LGJ4LO25.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_J6IU6K4O.publishPrivate)(connection, import_chunk_HUDY23FY.BOOKMARKS, (0, import_chunk_J6IU6K4O.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 function readUpTo(message, timeline, unread) {
@@ -338,7 +339,7 @@ async function laterChanges(archive, records, last) {
     const versions = remaining.splice(0, MESSAGES_PER_QUERY);
     for (let pages = 0, after = last; pages < PAGES_MAX; pages++) {
       const ids = new Set(versions.flatMap(idsOf));
-      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_RJOSATGT.ignoreRefusal);
+      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_HUDY23FY.ignoreRefusal);
       if (!page) return changes;
       const found = recordsOf(page.rows);
       changes.push(...found);
@@ -379,7 +380,7 @@ function withReaders(all) {
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
     if (readBy.length === 0 || message.event) return message;
-    if (!folded.asRead || !(0, import_chunk_LGJ4LO25.isEqual)(folded.asRead.readBy, readBy))
+    if (!folded.asRead || !(0, import_chunk_J6IU6K4O.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -398,8 +399,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_LGJ4LO25.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_LGJ4LO25.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_J6IU6K4O.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_J6IU6K4O.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -499,7 +500,7 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_LGJ4LO25.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_J6IU6K4O.OWN, id) ?? this.sentBy("peer", id);
   }
 };
 function noteFailure(item, change) {
@@ -528,7 +529,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_LGJ4LO25.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_J6IU6K4O.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -543,7 +544,7 @@ function retract(index, record) {
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
   if (!item || record.isUnverified || noteFailure(item, record)) return;
-  if (record.author === import_chunk_LGJ4LO25.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (record.author === import_chunk_J6IU6K4O.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
@@ -558,7 +559,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_LGJ4LO25.OWN || author === import_chunk_LGJ4LO25.ROOM) return;
+  if (!item || author === import_chunk_J6IU6K4O.OWN || author === import_chunk_J6IU6K4O.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -569,7 +570,7 @@ function summariseReactions({ reactions }) {
     for (const emoji of emojis) {
       const summary = summaries.get(emoji) ?? { emoji, senders: [], isOwn: false };
       summary.senders.push(name);
-      summary.isOwn ||= author === import_chunk_LGJ4LO25.OWN;
+      summary.isOwn ||= author === import_chunk_J6IU6K4O.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -603,7 +604,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_LGJ4LO25.OWN;
+  const isOwn = record.author === import_chunk_J6IU6K4O.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -739,7 +740,7 @@ var STEP_MESSAGES = 20;
 var STEP_PAGES_MAX = 20;
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_LGJ4LO25.Value(
+  #state = new import_chunk_J6IU6K4O.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -763,7 +764,7 @@ var Timeline = class {
   /** @type {Omit<api.TimelineState, 'messages'>} */
   #window = { isLoading: true, hasOlder: false, hasNewer: false };
   #folder = new Folder();
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   #sync;
   /** Most changes of the outbox do not affect this timeline, and keep these objects. */
   #unsent;
@@ -780,11 +781,11 @@ var Timeline = class {
     this.#address = address;
     this.#around = around?.ids.stanza;
     this.#showsEvents = events;
-    this.#sync = new import_chunk_RJOSATGT.Job(
+    this.#sync = new import_chunk_HUDY23FY.Job(
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_LGJ4LO25.Value(outbox.records(address));
+    this.#unsent = new import_chunk_J6IU6K4O.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => {
@@ -799,6 +800,9 @@ var Timeline = class {
       ),
       feed.deleted.on(
         (deleted) => deleted === address && this.#inTurn(async () => this.#restart())
+      ),
+      feed.keysChanged.on(
+        () => this.#inTurn(async () => this.#hasEncrypted() && this.#restart())
       ),
       feed.stepsEnded.on((ended) => ended === address && this.#publish()),
       session.storage.refusals.subscribe(() => this.#publish()),
@@ -823,6 +827,9 @@ var Timeline = class {
     }
     this.#publish();
   }
+  #hasEncrypted() {
+    return this.get().messages.some(({ encryption }) => encryption);
+  }
   #restart() {
     this.#rows = [];
     this.#live = [];
@@ -835,7 +842,7 @@ var Timeline = class {
   /** @param {Connection} connection */
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
-    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_HUDY23FY.ignoreRefusal);
     return new Archive(connection, this.#parts.groups, this.#address);
   }
   /** @param {Connection} connection */
@@ -848,8 +855,8 @@ var Timeline = class {
       await this.#loadChanges(archive);
       this.#window.error = void 0;
     } catch (error) {
-      (0, import_chunk_RJOSATGT.ignoreRefusal)(error);
-      this.#window.error = (0, import_chunk_RJOSATGT.reasonOf)(error);
+      (0, import_chunk_HUDY23FY.ignoreRefusal)(error);
+      this.#window.error = (0, import_chunk_HUDY23FY.reasonOf)(error);
     }
     this.#window.isLoading = false;
     this.#publish();
@@ -929,7 +936,7 @@ var Timeline = class {
     const { feed, outbox } = this.#parts;
     const archived = recordsOf(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_LGJ4LO25.reuse)(
+    const unsent = (0, import_chunk_J6IU6K4O.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
@@ -945,14 +952,14 @@ var Timeline = class {
     if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_LGJ4LO25.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_J6IU6K4O.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  names = new import_chunk_LGJ4LO25.Value(
+  names = new import_chunk_J6IU6K4O.Value(
     /** @type {string[]} */
     []
   );
@@ -970,8 +977,8 @@ var Typing = class {
     );
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
-      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_RJOSATGT.CHAT_STATES);
-      if (record.author === import_chunk_LGJ4LO25.OWN) {
+      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_HUDY23FY.CHAT_STATES);
+      if (record.author === import_chunk_J6IU6K4O.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         this.#note(record.nickname ?? address, state?.name === "composing");
@@ -983,8 +990,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_LGJ4LO25.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_RJOSATGT.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_LGJ4LO25.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_J6IU6K4O.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_HUDY23FY.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_J6IU6K4O.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {string} name @param {boolean} isTyping */
   #note(name, isTyping) {
@@ -1001,31 +1008,31 @@ var Typing = class {
 };
 function checkAttachment({ file, attachment }) {
   if (file && attachment)
-    throw (0, import_chunk_RJOSATGT.invalid)("A message can have a file or an attachment, but not both.");
+    throw (0, import_chunk_HUDY23FY.invalid)("A message can have a file or an attachment, but not both.");
   const given = file ? { name: file.name, blob: file } : attachment;
   if (!given) return {};
   const { name, blob, uri, url } = given;
-  if (!name || typeof name !== "string") throw (0, import_chunk_RJOSATGT.invalid)("The file must have a name.");
+  if (!name || typeof name !== "string") throw (0, import_chunk_HUDY23FY.invalid)("The file must have a name.");
   if ([blob, uri, url].filter(Boolean).length !== 1)
-    throw (0, import_chunk_RJOSATGT.invalid)("An attachment needs one of blob, uri and url.");
+    throw (0, import_chunk_HUDY23FY.invalid)("An attachment needs one of blob, uri and url.");
   if (blob && typeof blob.arrayBuffer !== "function") {
-    throw (0, import_chunk_RJOSATGT.invalid)(
+    throw (0, import_chunk_HUDY23FY.invalid)(
       "The file must be a File or a Blob. In React Native, send an attachment with a uri."
     );
   }
-  if (blob?.size === 0) throw (0, import_chunk_RJOSATGT.invalid)("The file is empty.");
-  if (uri && typeof uri !== "string") throw (0, import_chunk_RJOSATGT.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_LGJ4LO25.isWebUrl)(url)))
-    throw (0, import_chunk_RJOSATGT.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_LGJ4LO25.infoOf)({
+  if (blob?.size === 0) throw (0, import_chunk_HUDY23FY.invalid)("The file is empty.");
+  if (uri && typeof uri !== "string") throw (0, import_chunk_HUDY23FY.invalid)("The uri must be a string.");
+  if (url && (typeof url !== "string" || !(0, import_chunk_J6IU6K4O.isWebUrl)(url)))
+    throw (0, import_chunk_HUDY23FY.invalid)("The url must start with https:// or http://.");
+  const info = (0, import_chunk_J6IU6K4O.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_LGJ4LO25.NUMBERS) {
+  for (const field of import_chunk_J6IU6K4O.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
-      throw (0, import_chunk_RJOSATGT.invalid)(`The file's ${field} must be a whole number.`);
+      throw (0, import_chunk_HUDY23FY.invalid)(`The file's ${field} must be a whole number.`);
   }
   return { file: info, blob, uri, url };
 }
@@ -1038,11 +1045,11 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_LGJ4LO25.keepMentions)(message, text);
+  const mentions = (0, import_chunk_J6IU6K4O.keepMentions)(message, text);
   const isEncrypted2 = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_LGJ4LO25.infoOf)(file),
+    file: file && (0, import_chunk_J6IU6K4O.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
@@ -1058,14 +1065,14 @@ var Conversation = class {
   #timelines = /* @__PURE__ */ new Set();
   #isEndingMark = false;
   /** Calls enter the outbox in their order, although a file takes longer to store. */
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   /** @param {import('./chat.js').Parts} parts @param {string} address */
   constructor(parts, address) {
     this.address = address;
     this.#parts = parts;
     this.#typing = new Typing(parts, address);
     this.typing = this.#typing.names;
-    this.draft = (0, import_chunk_LGJ4LO25.derive)(
+    this.draft = (0, import_chunk_J6IU6K4O.derive)(
       parts.session.storage.drafts,
       (all) => all.find((draft) => draft.conversation === address)?.text ?? ""
     );
@@ -1085,10 +1092,10 @@ var Conversation = class {
   async send(content, options = {}) {
     const { text, replyTo, mentions, elements } = content;
     if (text !== void 0 && typeof text !== "string")
-      throw (0, import_chunk_RJOSATGT.invalid)("The text must be a string.");
+      throw (0, import_chunk_HUDY23FY.invalid)("The text must be a string.");
     const { blob, ...attachment } = checkAttachment(content);
     if (!text && !attachment.file && !elements?.length)
-      throw (0, import_chunk_RJOSATGT.invalid)("A message needs a text, a file or elements.");
+      throw (0, import_chunk_HUDY23FY.invalid)("A message needs a text, a file or elements.");
     const reply = replyTo && {
       id: this.#reference(replyTo),
       to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
@@ -1107,15 +1114,15 @@ var Conversation = class {
   /** @param {api.Message} message @param {api.SendOptions & {mayBeUnencrypted?: boolean}} options */
   async forward({ text, file, moreFiles = [], retracted, unsupported, encryption }, options = {}) {
     if (retracted || unsupported || (file ? !file.url : !text))
-      throw (0, import_chunk_RJOSATGT.invalid)("This message cannot be forwarded.");
+      throw (0, import_chunk_HUDY23FY.invalid)("This message cannot be forwarded.");
     if (encryption && !options.mayBeUnencrypted && !this.#parts.session.cipher?.isEncrypted(this.address)) {
-      throw new import_chunk_RJOSATGT.ChatError(
+      throw new import_chunk_HUDY23FY.ChatError(
         "cannot-encrypt",
         "The message is encrypted, and this conversation is not."
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_LGJ4LO25.infoOf)(one),
+      file: (0, import_chunk_J6IU6K4O.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
@@ -1128,10 +1135,10 @@ var Conversation = class {
   async edit(message, text, options = {}) {
     const { key, ids, file, moreFiles } = this.#own(message);
     if (!ids.id || message.retracted || message.state === "failed" || file && !file.url || moreFiles) {
-      throw (0, import_chunk_RJOSATGT.invalid)("This message cannot be edited.");
+      throw (0, import_chunk_HUDY23FY.invalid)("This message cannot be edited.");
     }
-    if (typeof text !== "string") throw (0, import_chunk_RJOSATGT.invalid)("The text must be a string.");
-    if (!text && !file) throw (0, import_chunk_RJOSATGT.invalid)("A message needs a text.");
+    if (typeof text !== "string") throw (0, import_chunk_HUDY23FY.invalid)("The text must be a string.");
+    if (!text && !file) throw (0, import_chunk_HUDY23FY.invalid)("A message needs a text.");
     if (["delivered", "read"].includes(message.state)) {
       this.#parts.feed.forget(
         (record) => record.kind === "error" && record.target === ids.id
@@ -1146,7 +1153,7 @@ var Conversation = class {
   /** @param {api.Message} message @param {readonly string[]} emojis @param {{mayBeUnencrypted?: boolean}} options */
   async setReactions(message, emojis, { mayBeUnencrypted } = {}) {
     if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== "string")) {
-      throw (0, import_chunk_RJOSATGT.invalid)("The reactions must be an array of strings.");
+      throw (0, import_chunk_HUDY23FY.invalid)("The reactions must be an array of strings.");
     }
     const reactions = { id: this.#reference(message), emojis: [...new Set(emojis)] };
     await this.#queue({ changes: message.key, reactions, mayBeUnencrypted });
@@ -1179,8 +1186,8 @@ var Conversation = class {
   discard(message) {
     return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
   }
-  /** @param {api.Message} message */
-  markRead(message) {
+  /** @param {api.Message} message @param {{includesUnreadable?: boolean}} options */
+  markRead(message, { includesUnreadable } = {}) {
     const { markers, unlisted, entries } = this.#parts;
     const shown = [...this.#timelines].map((timeline2) => timeline2.get().messages);
     const timeline = shown.find((messages2) => messages2.some(({ key }) => key === message.key));
@@ -1190,10 +1197,12 @@ var Conversation = class {
       timeline,
       counted + entries.arrived(this.address).length
     );
-    if (messages.length > 0) markers.markRead(messages);
+    if (includesUnreadable && !message.event && messages.at(-1)?.key !== message.key)
+      markers.markRead([message], { isPrivate: true });
+    else if (messages.length > 0) markers.markRead(messages);
     if (this.#isEndingMark || !unlisted.flags(this.address)?.markedUnread) return;
     this.#isEndingMark = true;
-    this.setFlags({ markedUnread: false }).catch(import_chunk_RJOSATGT.logUnexpected).finally(() => this.#isEndingMark = false);
+    this.setFlags({ markedUnread: false }).catch(import_chunk_HUDY23FY.logUnexpected).finally(() => this.#isEndingMark = false);
   }
   /** @param {Partial<api.Flags>} flags */
   async setFlags(flags) {
@@ -1237,12 +1246,12 @@ var Conversation = class {
   /** @param {api.Message} message */
   #own(message) {
     if (!message.isOwn || message.conversation !== this.address)
-      throw (0, import_chunk_RJOSATGT.invalid)("This is not one of the user's messages here.");
+      throw (0, import_chunk_HUDY23FY.invalid)("This is not one of the user's messages here.");
     return message;
   }
   /** A moderator knows addresses that an anonymous group must not learn. @param {api.Mention} mention */
   #mention({ address, nickname, start, end }) {
-    if (!address && !nickname) throw (0, import_chunk_RJOSATGT.invalid)("A mention needs an address or a nickname.");
+    if (!address && !nickname) throw (0, import_chunk_HUDY23FY.invalid)("A mention needs an address or a nickname.");
     const usesAddress = address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
     return usesAddress ? { address, start, end } : { nickname, start, end };
   }
@@ -1252,7 +1261,7 @@ var Conversation = class {
     const isGroup = groups.find(this.address) || outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
     const id = isGroup ? ids.stanza : ids.origin ?? ids.id;
     if (!id || conversation !== this.address)
-      throw (0, import_chunk_RJOSATGT.invalid)("The message has no id in this conversation yet.");
+      throw (0, import_chunk_HUDY23FY.invalid)("The message has no id in this conversation yet.");
     return id;
   }
 };
@@ -1294,26 +1303,26 @@ var PRIVATE_GROUP = {
 function configuration(settings) {
   const fieldFor = (name) => `${name === "announcemembers" ? "x-" : ""}muc#roomconfig_${name}`;
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_LGJ4LO25.export_xml)(
+  return (0, import_chunk_J6IU6K4O.export_xml)(
     "query",
-    { xmlns: import_chunk_RJOSATGT.MUC_OWNER },
-    (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    { xmlns: import_chunk_HUDY23FY.MUC_OWNER },
+    (0, import_chunk_J6IU6K4O.form)({ FORM_TYPE: `${import_chunk_HUDY23FY.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, (0, import_chunk_LGJ4LO25.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.REGISTER }, (0, import_chunk_J6IU6K4O.export_xml)("remove")), group.address);
 async function resign(connection, group) {
-  const demotion = (0, import_chunk_LGJ4LO25.adminQuery)({ jid: connection.account, affiliation: "none" });
+  const demotion = (0, import_chunk_J6IU6K4O.adminQuery)({ jid: connection.account, affiliation: "none" });
   try {
     await unregister(connection, group).catch(
       (error) => error.code === "not-allowed" ? connection.request("set", demotion, group.address) : Promise.reject(error)
     );
     return true;
   } catch (error) {
-    (0, import_chunk_RJOSATGT.ignoreRefusal)(error);
-    if ((0, import_chunk_RJOSATGT.reasonOf)(error).code !== "conflict") return false;
+    (0, import_chunk_HUDY23FY.ignoreRefusal)(error);
+    if ((0, import_chunk_HUDY23FY.reasonOf)(error).code !== "conflict") return false;
     if (!group.info) await group.describe(connection);
     if (!group.isPublic)
-      throw new import_chunk_RJOSATGT.ChatError("last-owner", "Choose another owner first, or delete the group.");
+      throw new import_chunk_HUDY23FY.ChatError("last-owner", "Choose another owner first, or delete the group.");
     return false;
   }
 }
@@ -1331,18 +1340,26 @@ var GroupActions = class {
     this.#names = names;
     this.#markers = markers;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_LGJ4LO25.derive)(
+    this.invitations = (0, import_chunk_J6IU6K4O.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason }) => ({ group, name, from, reason }))
     );
+    groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_HUDY23FY.logUnexpected));
+  }
+  /** Writing to a group accepts its invitation, for all devices and later starts. @param {Group} group */
+  async #keepAnswer(group) {
+    const { connection } = this.#session;
+    if (!connection || !group.needsBookmark) return;
+    await this.#bookmark(connection, group, true);
+    this.#markers.markInvitationRead(group.address);
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_LGJ4LO25.normalise);
+    const invitees = members.map(import_chunk_J6IU6K4O.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
-    if (!service) throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_LGJ4LO25.randomId)().slice(-12)}@${service}`);
+    if (!service) throw new import_chunk_HUDY23FY.ChatError("unsupported", "The server has no groups.");
+    const group = this.#groups.get(`${(0, import_chunk_J6IU6K4O.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1352,15 +1369,15 @@ var GroupActions = class {
     await group.describe(connection);
     await this.#bookmark(connection, group, true);
     await Promise.all(
-      invitees.map((address) => this.invite(group.address, address).catch(import_chunk_RJOSATGT.ignoreRefusal))
+      invitees.map((address) => this.invite(group.address, address).catch(import_chunk_HUDY23FY.ignoreRefusal))
     );
     return group.address;
   }
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_LGJ4LO25.describe)(connection, (0, import_chunk_LGJ4LO25.normalise)(address));
-    if (!info.features.includes(import_chunk_RJOSATGT.MUC)) throw (0, import_chunk_RJOSATGT.invalid)(`${address} is not a group.`);
+    const info = await (0, import_chunk_J6IU6K4O.describe)(connection, (0, import_chunk_J6IU6K4O.normalise)(address));
+    if (!info.features.includes(import_chunk_HUDY23FY.MUC)) throw (0, import_chunk_HUDY23FY.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
     password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
@@ -1373,14 +1390,14 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_LGJ4LO25.normalise)(address);
+    const to = (0, import_chunk_J6IU6K4O.normalise)(address);
     this.#markers.markInvitationRead(to);
     if (invitation) {
       connection.send(
-        (0, import_chunk_LGJ4LO25.export_xml)(
+        (0, import_chunk_J6IU6K4O.export_xml)(
           "message",
           { to },
-          (0, import_chunk_LGJ4LO25.export_xml)("x", { xmlns: import_chunk_RJOSATGT.MUC_USER }, (0, import_chunk_LGJ4LO25.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_J6IU6K4O.export_xml)("x", { xmlns: import_chunk_HUDY23FY.MUC_USER }, (0, import_chunk_J6IU6K4O.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
@@ -1391,30 +1408,30 @@ var GroupActions = class {
       const isMember = group.membership === "occupant" || group.membership === "invited";
       if (!hasResigned && isMember && !group.bookmark)
         await this.#bookmark(connection, group, true);
-    } else if (group.info?.features.includes(import_chunk_RJOSATGT.MUC)) {
-      unregister(connection, group).catch(import_chunk_RJOSATGT.logUnexpected);
+    } else if (group.info?.features.includes(import_chunk_HUDY23FY.MUC)) {
+      unregister(connection, group).catch(import_chunk_HUDY23FY.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_LGJ4LO25.export_xml)("unsubscribe", { xmlns: import_chunk_RJOSATGT.MUCSUB });
+    const unsubscribe = (0, import_chunk_J6IU6K4O.export_xml)("unsubscribe", { xmlns: import_chunk_HUDY23FY.MUCSUB });
     if (group.isSubscribed)
-      await connection.request("set", unsubscribe, to).catch(import_chunk_RJOSATGT.ignoreRefusal);
+      await connection.request("set", unsubscribe, to).catch(import_chunk_HUDY23FY.ignoreRefusal);
     await this.#forget(connection, group);
   }
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_LGJ4LO25.randomId)();
-    const invitation = (0, import_chunk_LGJ4LO25.export_xml)(
+    const id = (0, import_chunk_J6IU6K4O.randomId)();
+    const invitation = (0, import_chunk_J6IU6K4O.export_xml)(
       "x",
-      { xmlns: import_chunk_RJOSATGT.MUC_USER },
-      (0, import_chunk_LGJ4LO25.export_xml)("invite", { to: (0, import_chunk_LGJ4LO25.normalise)(invitee) })
+      { xmlns: import_chunk_HUDY23FY.MUC_USER },
+      (0, import_chunk_J6IU6K4O.export_xml)("invite", { to: (0, import_chunk_J6IU6K4O.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_LGJ4LO25.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_J6IU6K4O.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
-        refusal = (0, import_chunk_RJOSATGT.errorOf)(stanza.getChild("error"));
+        refusal = (0, import_chunk_HUDY23FY.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_LGJ4LO25.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_J6IU6K4O.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1430,16 +1447,16 @@ var GroupActions = class {
     await this.#session.request(
       "set",
       configuration({ membersonly: isPublic ? "0" : "1" }),
-      (0, import_chunk_LGJ4LO25.normalise)(address)
+      (0, import_chunk_J6IU6K4O.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_LGJ4LO25.readMembers)(connection, group);
+    const members = await (0, import_chunk_J6IU6K4O.readMembers)(connection, group);
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_LGJ4LO25.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_J6IU6K4O.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1456,14 +1473,14 @@ var GroupActions = class {
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_LGJ4LO25.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_J6IU6K4O.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_LGJ4LO25.adminQuery)({
-        jid: (0, import_chunk_LGJ4LO25.normalise)(member),
+      (0, import_chunk_J6IU6K4O.adminQuery)({
+        jid: (0, import_chunk_J6IU6K4O.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1472,7 +1489,7 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_LGJ4LO25.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_J6IU6K4O.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
@@ -1480,10 +1497,10 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     const occupant = [...group.occupants].find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
-    const person = nick ? { nick } : { jid: (0, import_chunk_LGJ4LO25.normalise)(member.address ?? "") };
+    const person = nick ? { nick } : { jid: (0, import_chunk_J6IU6K4O.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_LGJ4LO25.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_J6IU6K4O.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
     group.noteMembers();
@@ -1493,7 +1510,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MUC_OWNER }, (0, import_chunk_LGJ4LO25.export_xml)("destroy")),
+      (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.MUC_OWNER }, (0, import_chunk_J6IU6K4O.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1504,10 +1521,10 @@ var GroupActions = class {
    * @param {string} [reason]
    */
   moderate({ conversation, ids }, reason) {
-    const action = [(0, import_chunk_LGJ4LO25.export_xml)("retract", { xmlns: import_chunk_RJOSATGT.RETRACT }), reason && (0, import_chunk_LGJ4LO25.export_xml)("reason", {}, reason)];
+    const action = [(0, import_chunk_J6IU6K4O.export_xml)("retract", { xmlns: import_chunk_HUDY23FY.RETRACT }), reason && (0, import_chunk_J6IU6K4O.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_LGJ4LO25.export_xml)("moderate", { xmlns: import_chunk_RJOSATGT.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_J6IU6K4O.export_xml)("moderate", { xmlns: import_chunk_HUDY23FY.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1518,8 +1535,8 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_LGJ4LO25.normalise)(address));
-    if (!group) throw (0, import_chunk_RJOSATGT.invalid)(`${address} is not one of the user's groups.`);
+    const group = this.#groups.find((0, import_chunk_J6IU6K4O.normalise)(address));
+    if (!group) throw (0, import_chunk_HUDY23FY.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
   }
@@ -1531,17 +1548,17 @@ var GroupActions = class {
   /** @param {Connection} connection @param {Group} group @param {boolean} autojoin @param {string} [password] */
   async #bookmark(connection, group, autojoin, password) {
     const secret = password ?? group.bookmark?.getChildText("password");
-    const bookmark = (0, import_chunk_LGJ4LO25.export_xml)(
+    const bookmark = (0, import_chunk_J6IU6K4O.export_xml)(
       "conference",
-      { xmlns: import_chunk_RJOSATGT.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      group.nickname && (0, import_chunk_LGJ4LO25.export_xml)("nick", {}, group.nickname),
-      secret && (0, import_chunk_LGJ4LO25.export_xml)("password", {}, secret),
+      { xmlns: import_chunk_HUDY23FY.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
+      group.nickname && (0, import_chunk_J6IU6K4O.export_xml)("nick", {}, group.nickname),
+      secret && (0, import_chunk_J6IU6K4O.export_xml)("password", {}, secret),
       group.bookmark?.getChild("extensions")
     );
-    await (0, import_chunk_LGJ4LO25.publishPrivate)(
+    await (0, import_chunk_J6IU6K4O.publishPrivate)(
       connection,
-      import_chunk_RJOSATGT.BOOKMARKS,
-      (0, import_chunk_LGJ4LO25.export_xml)("item", { id: group.address }, bookmark)
+      import_chunk_HUDY23FY.BOOKMARKS,
+      (0, import_chunk_J6IU6K4O.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
@@ -1549,7 +1566,7 @@ var GroupActions = class {
 function membershipOf(facts) {
   const { bookmark, isSubscribed, listing, isAdded, isRemoved } = facts;
   if (isRemoved) return "removed";
-  if ((0, import_chunk_LGJ4LO25.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_J6IU6K4O.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (bookmark || listing === "left") return "left";
   if (listing !== "member" && !isAdded) return "none";
@@ -1560,7 +1577,7 @@ var MEMBERS_BURST_MS = 1e3;
 var NICKNAME_ATTEMPTS = 5;
 var INVALID_NICKNAME = ["jid-malformed", "not-acceptable"];
 var STATUS = { self: "110", renamed: "303", shutdown: "332", technical: "333" };
-var statusCodes = (presence) => presence.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
+var statusCodes = (presence) => presence.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
 var Group = class {
   /** The user's own. @type {string | undefined} */
   nickname;
@@ -1575,7 +1592,7 @@ var Group = class {
   #stay;
   #reportMembers;
   /** The user can accept an invitation while the session is joining by itself. */
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   /** Addresses by occupant id (XEP-0421). @type {Map<string, string>} */
   #addresses = /* @__PURE__ */ new Map();
   /** @type {{connection: Connection, done: Promise<void>} | undefined} */
@@ -1587,8 +1604,8 @@ var Group = class {
     this.address = address;
     this.#session = session;
     this.#groups = groups;
-    this.#stay = new import_chunk_RJOSATGT.Job(session, (connection) => this.#stayIn(connection));
-    this.#reportMembers = new import_chunk_RJOSATGT.Job(session, async () => groups.membersChanged.emit(address));
+    this.#stay = new import_chunk_HUDY23FY.Job(session, (connection) => this.#stayIn(connection));
+    this.#reportMembers = new import_chunk_HUDY23FY.Job(session, async () => groups.membersChanged.emit(address));
   }
   get membership() {
     return membershipOf(this.#facts);
@@ -1602,18 +1619,29 @@ var Group = class {
   get isSubscribed() {
     return Boolean(this.#facts.isSubscribed);
   }
+  /** Whether the conversation list names the user as a member. */
+  get isListed() {
+    return this.#facts.listing === "member";
+  }
+  get isAddedByUser() {
+    return Boolean(this.#facts.isAddedByUser);
+  }
+  /** Whether the user has answered by writing, and no bookmark records that yet. */
+  get needsBookmark() {
+    return Boolean(this.#facts.hasWritten) && !this.bookmark && this.wantsJoin;
+  }
   get isLocal() {
-    return (0, import_chunk_LGJ4LO25.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_J6IU6K4O.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
-    return this.info?.features.includes(import_chunk_RJOSATGT.MAM) ?? true;
+    return this.info?.features.includes(import_chunk_HUDY23FY.MAM) ?? true;
   }
   get isPublic() {
     return Boolean(this.info && !this.info.features.includes("muc_membersonly"));
   }
   /** What list/flags.js has stored. */
   get marks() {
-    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_RJOSATGT.EIDER_CLIENT)?.attrs;
+    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_HUDY23FY.EIDER_CLIENT)?.attrs;
   }
   get showsAddresses() {
     return this.info?.features.includes("muc_nonanonymous");
@@ -1628,10 +1656,12 @@ var Group = class {
   }
   /** Joins or leaves if the membership changes. @param {Facts} changes */
   learn(changes) {
-    const { membership, wantsJoin } = this;
+    const { membership, wantsJoin, isListed, isAddedByUser } = this;
     this.#facts = { ...this.#facts, ...changes };
     if (this.wantsJoin !== wantsJoin) this.update();
-    if (this.membership !== membership) this.#groups.changed.emit(this.address);
+    if (this.membership !== membership || this.isAddedByUser !== isAddedByUser)
+      this.#groups.changed.emit(this.address);
+    if (this.isListed && !isListed) this.#groups.listed.emit(this.address);
   }
   update() {
     if (!this.wantsJoin) this.#leave();
@@ -1667,7 +1697,7 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    this.info = await (0, import_chunk_LGJ4LO25.describe)(connection, this.address);
+    this.info = await (0, import_chunk_J6IU6K4O.describe)(connection, this.address);
     this.#groups.changed.emit(this.address);
   }
   /**
@@ -1690,31 +1720,31 @@ var Group = class {
    */
   async #join(connection, { nickname, password }) {
     const chosen = nickname || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_LGJ4LO25.userOf)(connection.account);
+    const user = (0, import_chunk_J6IU6K4O.userOf)(connection.account);
     const wanted = chosen || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_LGJ4LO25.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_LGJ4LO25.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_J6IU6K4O.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_J6IU6K4O.export_xml)(
         "x",
-        { xmlns: import_chunk_RJOSATGT.MUC },
+        { xmlns: import_chunk_HUDY23FY.MUC },
         history,
-        secret && (0, import_chunk_LGJ4LO25.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_J6IU6K4O.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_LGJ4LO25.randomId)();
+      const id = (0, import_chunk_J6IU6K4O.randomId)();
       connection.send(
-        (0, import_chunk_LGJ4LO25.export_xml)(
+        (0, import_chunk_J6IU6K4O.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_J6IU6K4O.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
-      const error = (0, import_chunk_RJOSATGT.errorOf)(answer.getChild("error"));
+      const error = (0, import_chunk_HUDY23FY.errorOf)(answer.getChild("error"));
       const isUnusableName = !chosen && wanted !== user && INVALID_NICKNAME.includes(error.code);
       if (isUnusableName) return this.#join(connection, { nickname: user, password });
       if (error.code !== "conflict" || attempt === NICKNAME_ATTEMPTS) throw error;
@@ -1727,12 +1757,12 @@ var Group = class {
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_LGJ4LO25.resourceOf)(from);
+    const nickname = (0, import_chunk_J6IU6K4O.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
-    const { jid, affiliation, role } = presence.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_LGJ4LO25.bare)(jid);
+    const { jid, affiliation, role } = presence.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChild("item")?.attrs ?? {};
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_J6IU6K4O.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
@@ -1755,21 +1785,21 @@ var Group = class {
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_LGJ4LO25.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_LGJ4LO25.ROOM };
+    const nickname = (0, import_chunk_J6IU6K4O.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_J6IU6K4O.ROOM };
     const isTrusted = isArchived || this.isSubscribed && this.isLocal;
-    const stated = isTrusted ? stanza.getChildren("x", import_chunk_RJOSATGT.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
+    const stated = isTrusted ? stanza.getChildren("x", import_chunk_HUDY23FY.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_LGJ4LO25.bare)(stated));
-    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_RJOSATGT.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_LGJ4LO25.bare)(stated);
+      this.#addresses.set(occupantId, (0, import_chunk_J6IU6K4O.bare)(stated));
+    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_HUDY23FY.DELAY);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_J6IU6K4O.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_LGJ4LO25.OWN,
+        author: import_chunk_J6IU6K4O.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -1786,12 +1816,12 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_LGJ4LO25.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_J6IU6K4O.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
-    const isTrusted = this.info?.features.includes(import_chunk_RJOSATGT.OCCUPANT_ID) ?? this.isLocal;
-    return isTrusted ? stanza.getChild("occupant-id", import_chunk_RJOSATGT.OCCUPANT_ID)?.attrs.id : void 0;
+    const isTrusted = this.info?.features.includes(import_chunk_HUDY23FY.OCCUPANT_ID) ?? this.isLocal;
+    return isTrusted ? stanza.getChild("occupant-id", import_chunk_HUDY23FY.OCCUPANT_ID)?.attrs.id : void 0;
   }
   #forgetSession() {
     this.#joined = void 0;
@@ -1800,27 +1830,27 @@ var Group = class {
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_LGJ4LO25.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_J6IU6K4O.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
   /** @param {Connection} connection */
   async #enter(connection) {
     try {
-      await this.describe(connection).catch(import_chunk_RJOSATGT.expectReturn);
+      await this.describe(connection).catch(import_chunk_HUDY23FY.expectReturn);
       if (!this.wantsJoin) return;
-      await this.join(connection).catch(import_chunk_RJOSATGT.expectReturn);
+      await this.join(connection).catch(import_chunk_HUDY23FY.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
-      if ((0, import_chunk_RJOSATGT.isPermanent)(error)) this.learn({ isRemoved: true });
+      if ((0, import_chunk_HUDY23FY.isPermanent)(error)) this.learn({ isRemoved: true });
       throw error;
     }
   }
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), `${this.address}/${this.nickname}`).catch((error) => {
-        (0, import_chunk_RJOSATGT.ignoreRefusal)(error);
+      await connection.request("get", (0, import_chunk_J6IU6K4O.export_xml)("ping", { xmlns: import_chunk_HUDY23FY.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+        (0, import_chunk_HUDY23FY.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
       });
@@ -1832,17 +1862,19 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_LGJ4LO25.Signal();
+  changed = new import_chunk_J6IU6K4O.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_LGJ4LO25.Signal();
+  outdated = new import_chunk_J6IU6K4O.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_LGJ4LO25.Signal();
+  entered = new import_chunk_J6IU6K4O.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_LGJ4LO25.Signal();
+  cleared = new import_chunk_J6IU6K4O.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_LGJ4LO25.Signal();
+  membersChanged = new import_chunk_J6IU6K4O.Signal();
+  /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
+  listed = new import_chunk_J6IU6K4O.Signal();
   /** A known group to which an invitation has arrived. @type {Signal<Group>} */
-  invited = new import_chunk_LGJ4LO25.Signal();
+  invited = new import_chunk_J6IU6K4O.Signal();
   /** @type {Map<string, Group>} */
   #groups = /* @__PURE__ */ new Map();
   #session;
@@ -1854,13 +1886,13 @@ var Groups = class {
     this.#session = session;
     session.loaders.push((connection) => this.#load(connection));
     session.online.on(() => this.all().forEach((group) => group.update()));
-    const naming = new import_chunk_RJOSATGT.Job(session, (connection) => this.#describeInvitations(connection));
+    const naming = new import_chunk_HUDY23FY.Job(session, (connection) => this.#describeInvitations(connection));
     for (const on of [session.online.on, session.storage.invitations.subscribe])
       on(() => naming.schedule());
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_J6IU6K4O.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -1882,7 +1914,7 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_LGJ4LO25.bare)(address) && (0, import_chunk_LGJ4LO25.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_J6IU6K4O.bare)(address) && (0, import_chunk_J6IU6K4O.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
   }
   /** @param {import('../storage.js').Invitation} invitation */
@@ -1910,7 +1942,7 @@ var Groups = class {
     if (group.marks?.deleted !== deleted) this.cleared.emit(address);
     if (nickname && isRenamed) group.rename(nickname);
     group.update();
-    this.removeInvitation(address).catch(import_chunk_RJOSATGT.logUnexpected);
+    this.removeInvitation(address).catch(import_chunk_HUDY23FY.logUnexpected);
     this.changed.emit(address);
     this.outdated.emit(address);
   }
@@ -1919,13 +1951,13 @@ var Groups = class {
     const { cache, services } = this.#session;
     const service = services?.rooms;
     const [bookmarks, subscriptions] = await Promise.all([
-      (0, import_chunk_LGJ4LO25.itemsOf)(cache.get(connection, (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node: import_chunk_RJOSATGT.BOOKMARKS })))),
-      service ? cache.get(connection, (0, import_chunk_LGJ4LO25.export_xml)("subscriptions", { xmlns: import_chunk_RJOSATGT.MUCSUB }), service).catch(import_chunk_RJOSATGT.ignoreRefusal) : void 0
+      (0, import_chunk_J6IU6K4O.itemsOf)(cache.get(connection, (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("items", { node: import_chunk_HUDY23FY.BOOKMARKS })))),
+      service ? cache.get(connection, (0, import_chunk_J6IU6K4O.export_xml)("subscriptions", { xmlns: import_chunk_HUDY23FY.MUCSUB }), service).catch(import_chunk_HUDY23FY.ignoreRefusal) : void 0
     ]);
     const facts = /* @__PURE__ */ new Map();
     for (const item of bookmarks)
       facts.set(this.get(item.attrs.id ?? ""), {
-        bookmark: item.getChild("conference", import_chunk_RJOSATGT.BOOKMARKS)
+        bookmark: item.getChild("conference", import_chunk_HUDY23FY.BOOKMARKS)
       });
     for (const { attrs } of subscriptions?.getChildren("subscription") ?? []) {
       const group = Object.assign(this.get(attrs.jid ?? ""), { nickname: attrs.nick });
@@ -1941,7 +1973,7 @@ var Groups = class {
       if (group.membership === "removed" && group.isSubscribed)
         group.learn({ isRemoved: false });
       if (group.bookmark && group.wantsJoin)
-        this.removeInvitation(group.address).catch(import_chunk_RJOSATGT.logUnexpected);
+        this.removeInvitation(group.address).catch(import_chunk_HUDY23FY.logUnexpected);
     }
   }
   #applyInvitations() {
@@ -1953,16 +1985,16 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.BOOKMARKS)?.getChildElements() ?? []) {
-      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_RJOSATGT.BOOKMARKS));
+    for (const change of (0, import_chunk_J6IU6K4O.eventOf)(stanza, import_chunk_HUDY23FY.BOOKMARKS)?.getChildElements() ?? []) {
+      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_HUDY23FY.BOOKMARKS));
     }
   }
   /** @param {Element} stanza */
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group) return;
-    if (stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("item")) group.noteMembers();
-    const change = (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    if (stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChild("item")) group.noteMembers();
+    const change = (0, import_chunk_J6IU6K4O.eventOf)(stanza, import_chunk_HUDY23FY.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -1974,16 +2006,16 @@ var Groups = class {
       this.outdated.emit(group.address);
     }
     const { connection } = this.#session;
-    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("status");
-    if ((isReconfigured || (0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.MUCSUB_CONFIG)) && connection)
-      group.describe(connection).catch(import_chunk_RJOSATGT.logUnexpected);
+    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChild("status");
+    if ((isReconfigured || (0, import_chunk_J6IU6K4O.eventOf)(stanza, import_chunk_HUDY23FY.MUCSUB_CONFIG)) && connection)
+      group.describe(connection).catch(import_chunk_HUDY23FY.logUnexpected);
   }
   /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known } of storage.invitations.get()) {
-      if (known !== void 0 || (0, import_chunk_LGJ4LO25.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_LGJ4LO25.describe)(connection, group).catch(import_chunk_RJOSATGT.ignoreRefusal) ?? {};
+      if (known !== void 0 || (0, import_chunk_J6IU6K4O.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_J6IU6K4O.describe)(connection, group).catch(import_chunk_HUDY23FY.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -1993,23 +2025,26 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_LGJ4LO25.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_J6IU6K4O.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
+    const stored = this.#session.storage.invitations.get();
+    const hasMediated = stored.some((one) => one.group === invitation.group && !one.isDirect);
+    if (invitation.isDirect && hasMediated) return;
     const known = this.#groups.get(invitation.group);
     if (known?.isSubscribed || known?.bookmark && known.wantsJoin) return known.update();
     if (known?.bookmark) this.outdated.emit(known.address);
     if (known) this.invited.emit(known);
-    this.addInvitation(invitation).then(() => known?.update(), import_chunk_RJOSATGT.logUnexpected);
+    this.addInvitation(invitation).then(() => known?.update(), import_chunk_HUDY23FY.logUnexpected);
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_LGJ4LO25.bare)(stanza.attrs.from ?? "");
-  const mediated = stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER);
+  const sender = (0, import_chunk_J6IU6K4O.bare)(stanza.attrs.from ?? "");
+  const mediated = stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_LGJ4LO25.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_LGJ4LO25.bare)(invite.attrs.from);
+    const from = (0, import_chunk_J6IU6K4O.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_J6IU6K4O.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -2017,51 +2052,56 @@ function readInvitation(stanza) {
       password: password2
     };
   }
-  const { jid, reason, password } = stanza.getChild("x", import_chunk_RJOSATGT.DIRECT_INVITATION)?.attrs ?? {};
-  return jid ? { group: (0, import_chunk_LGJ4LO25.bare)(jid).toLowerCase(), from: sender, reason, password } : void 0;
+  const { jid, reason, password } = stanza.getChild("x", import_chunk_HUDY23FY.DIRECT_INVITATION)?.attrs ?? {};
+  if (!jid) return void 0;
+  return { group: (0, import_chunk_J6IU6K4O.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }
 var ARCHIVE_ROWS = 20;
 function followInviters({ session, groups, contacts }) {
   const trustsAnybody = session.options.autoJoin === "anybody";
-  const inviters = /* @__PURE__ */ new Map();
-  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_LGJ4LO25.domainOf)(address));
-  function isTrusted(group, inviter) {
+  const invitations = /* @__PURE__ */ new Map();
+  const isBlocked = (address) => contacts.blocked.get().some((one) => one === address || one === (0, import_chunk_J6IU6K4O.domainOf)(address));
+  function isTrusted(group) {
+    const inviter = inviterOf(group, invitations.get(group));
     if (isBlocked(inviter)) return false;
-    return inviter === group.address || inviter === session.account || contacts.seesPresence(inviter);
+    if (inviter === group.address) return !group.isAddedByUser;
+    return inviter === session.account || contacts.seesPresence(inviter);
   }
   async function findInviter(connection, group) {
     const archived = await readArchivedInvitation(connection, group.address);
     const stored = session.storage.invitations.get().find((one) => one.group === group.address);
-    const inviter = (archived ?? stored)?.from ?? group.address;
-    inviters.set(group, inviter);
-    group.learn({ isInviterTrusted: isTrusted(group, inviter) });
-    if (archived && !stored && group.membership === "invited" && !isBlocked(inviter))
+    invitations.set(group, archived ?? stored);
+    group.learn({ isInviterTrusted: isTrusted(group) });
+    if (archived && !stored && group.membership === "invited" && !isBlocked(archived.from))
       await groups.addInvitation(archived);
   }
-  const job = new import_chunk_RJOSATGT.Job(session, async (connection) => {
+  const job = new import_chunk_HUDY23FY.Job(session, async (connection) => {
     const unanswered = groups.all().filter((group) => group.isUnanswered);
     if (trustsAnybody)
       return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
-    for (const [group, inviter] of inviters)
-      group.learn({ isInviterTrusted: isTrusted(group, inviter) });
-    const unknown = unanswered.filter((group) => !inviters.has(group));
+    for (const group of invitations.keys()) group.learn({ isInviterTrusted: isTrusted(group) });
+    const unknown = unanswered.filter((group) => !invitations.has(group));
     await Promise.all(unknown.map((group) => findInviter(connection, group)));
   });
-  groups.invited.on((group) => inviters.delete(group));
-  for (const { on } of [session.online, groups.changed, contacts.renamed])
+  groups.invited.on((group) => invitations.delete(group));
+  for (const { on } of [session.online, groups.changed, groups.listed, contacts.renamed])
     on(() => job.schedule());
   for (const { subscribe } of [session.storage.invitations, contacts.blocked])
     subscribe(() => job.schedule());
 }
+function inviterOf(group, invitation) {
+  if (!invitation || invitation.isDirect && group.isListed) return group.address;
+  return invitation.from;
+}
 async function readArchivedInvitation(connection, group) {
-  const filter = (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: import_chunk_RJOSATGT.MAM, with: group });
-  const paging = (0, import_chunk_LGJ4LO25.export_xml)("set", { xmlns: import_chunk_RJOSATGT.RSM }, (0, import_chunk_LGJ4LO25.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_LGJ4LO25.export_xml)("before"));
+  const filter = (0, import_chunk_J6IU6K4O.form)({ FORM_TYPE: import_chunk_HUDY23FY.MAM, with: group });
+  const paging = (0, import_chunk_J6IU6K4O.export_xml)("set", { xmlns: import_chunk_HUDY23FY.RSM }, (0, import_chunk_J6IU6K4O.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_J6IU6K4O.export_xml)("before"));
   const page = await collect(
     connection,
     "set",
     connection.account,
-    (queryid) => (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.MAM, queryid }, filter, paging)
-  ).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    (queryid) => (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.MAM, queryid }, filter, paging)
+  ).catch(import_chunk_HUDY23FY.ignoreRefusal);
   const invitations = page?.results.flatMap((result) => {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     return message?.attrs.from === group && readInvitation(message) || [];
@@ -2069,10 +2109,10 @@ async function readArchivedInvitation(connection, group) {
   return invitations?.at(-1);
 }
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_LGJ4LO25.Value {
+var Stored = class extends import_chunk_J6IU6K4O.Value {
   #store;
   #empty;
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   /** @param {Store} store @param {string} key @param {T} empty */
   constructor(store, key, empty) {
     super(empty);
@@ -2091,7 +2131,7 @@ var Stored = class extends import_chunk_LGJ4LO25.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(this.toStore(value));
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_LGJ4LO25.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_J6IU6K4O.utf8)(json);
       });
       this.set(value);
     });
@@ -2101,8 +2141,13 @@ var Stored = class extends import_chunk_LGJ4LO25.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_LGJ4LO25.utf8)(JSON.stringify(this.toStore(value)));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_J6IU6K4O.utf8)(JSON.stringify(this.toStore(value)));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
+  }
+  /** Like `clear`, for a value that may be damaged. */
+  async erase() {
+    await this.replace(this.#empty);
+    this.set(this.#empty);
   }
   /** @param {T} value @returns {unknown} */
   toStore(value) {
@@ -2114,7 +2159,7 @@ var Stored = class extends import_chunk_LGJ4LO25.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_LGJ4LO25.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_J6IU6K4O.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2198,7 +2243,7 @@ var AccountStorage = class {
   /** @param {Options['token']} token */
   async open(token) {
     const share = await this.#store.share?.(this.#account, (key) => {
-      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_RJOSATGT.logUnexpected);
+      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_HUDY23FY.logUnexpected);
     });
     this.#share = share;
     this.tab = share?.tab ?? 1;
@@ -2208,8 +2253,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_LGJ4LO25.randomId)(),
-        tag: (0, import_chunk_LGJ4LO25.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_J6IU6K4O.randomId)(),
+        tag: (0, import_chunk_J6IU6K4O.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -2224,7 +2269,10 @@ var AccountStorage = class {
   async add(name, empty) {
     const value = this.value(name, empty);
     this.#values.push(value);
-    await value.load();
+    await value.load().catch((error) => {
+      this.#values = this.#values.filter((other) => other !== value);
+      throw error;
+    });
     return value;
   }
   /** A value that its owner loads and clears. @template T @param {string} name @param {T} empty */
@@ -2324,7 +2372,7 @@ var SavedList = class {
       };
       return storage.list[number].replace(part);
     });
-    await Promise.all(writes).catch(import_chunk_RJOSATGT.logUnexpected);
+    await Promise.all(writes).catch(import_chunk_HUDY23FY.logUnexpected);
   }
 };
 var bucketOf = (version) => version.slice(0, 2);
@@ -2347,7 +2395,7 @@ async function compare(connection, known) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_LGJ4LO25.export_xml)("compare", { xmlns: import_chunk_RJOSATGT.CONVERSATIONS, start }, sums)
+      (0, import_chunk_J6IU6K4O.export_xml)("compare", { xmlns: import_chunk_HUDY23FY.CONVERSATIONS, start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -2373,11 +2421,11 @@ var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_LGJ4LO25.Signal();
+  changed = new import_chunk_J6IU6K4O.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_LGJ4LO25.Signal();
+  compared = new import_chunk_J6IU6K4O.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_LGJ4LO25.Signal();
+  settled = new import_chunk_J6IU6K4O.Signal();
   saved;
   #groups;
   #job;
@@ -2403,14 +2451,14 @@ var Entries = class {
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups'>} parts */
   constructor({ session, groups }) {
     this.#groups = groups;
-    this.#job = new import_chunk_RJOSATGT.Job(session, (connection) => this.#update(connection));
+    this.#job = new import_chunk_HUDY23FY.Job(session, (connection) => this.#update(connection));
     this.saved = new SavedList(session);
     const restored = this.saved.load().then((entries) => this.#restore(entries));
     session.loaders.push(async (connection) => {
       await restored;
       this.#compareAt = 0;
       this.#firstPage = this.#versions() ? void 0 : inboxPage(connection);
-      this.#firstPage?.catch(import_chunk_RJOSATGT.logUnexpected);
+      this.#firstPage?.catch(import_chunk_HUDY23FY.logUnexpected);
     });
     session.online.on(() => this.#job.schedule());
   }
@@ -2504,7 +2552,7 @@ var Entries = class {
     this.#compareAt = this.#doubtAt = Infinity;
     try {
       const known = this.#versions();
-      const differences = known && await compare(connection, known).catch(import_chunk_RJOSATGT.ignoreRefusal);
+      const differences = known && await compare(connection, known).catch(import_chunk_HUDY23FY.ignoreRefusal);
       if (differences) {
         for (const address of differences.changed) this.#stale.set(address, void 0);
         this.#hasVersions = true;
@@ -2522,7 +2570,7 @@ var Entries = class {
   /** @param {Connection} connection @param {ReturnType<typeof inboxPage> | undefined} firstPage */
   async #readAll(connection, firstPage = this.#firstPage) {
     this.#firstPage = void 0;
-    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_HUDY23FY.ignoreRefusal);
     const {
       entries = /* @__PURE__ */ new Map(),
       isComplete = true,
@@ -2558,7 +2606,7 @@ var Entries = class {
   /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
   async #read(connection, addresses, covered) {
     const request = inboxPage(connection, { addresses: addresses.slice(0, PAGE_ENTRIES) });
-    const page = await request.catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const page = await request.catch(import_chunk_HUDY23FY.ignoreRefusal);
     if (!page?.hasVersions) {
       await this.#readAll(connection, request);
       this.#forgetArrived(covered);
@@ -2628,14 +2676,17 @@ function followChanges(parts) {
   function tellGroup(address) {
     const entry = entries.get(address);
     if (entry?.isGroup && !entries.isOutdated(address))
-      groups.get(address).learn({ listing: entry.left ? "left" : "member" });
+      groups.get(address).learn({
+        listing: entry.left ? "left" : "member",
+        isAddedByUser: entry.isAddedByUser
+      });
   }
   feed.arrived.on((arrival) => receive(parts, arrival));
   markers.moved.on(refreshListed);
   profiles.changed.on(refreshListed);
   contacts.blocked.subscribe(() => entries.refreshAll());
   session.stanzas.on((stanza) => {
-    const contact = stanza.getChild("query", import_chunk_RJOSATGT.ROSTER)?.getChild("item")?.attrs.jid;
+    const contact = stanza.getChild("query", import_chunk_HUDY23FY.ROSTER)?.getChild("item")?.attrs.jid;
     if (contact && session.isFromAccount(stanza)) refreshListed(contact);
   });
   groups.outdated.on((address) => entries.refresh(address));
@@ -2656,7 +2707,7 @@ function followChanges(parts) {
 function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
   if (record.kind !== "message" && record.kind !== "retraction" || record.isStep) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_LGJ4LO25.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_J6IU6K4O.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
@@ -2672,7 +2723,7 @@ function followMutes({ session, entries }) {
   const ends = () => [...entries.all ?? []].flatMap(
     ([address, { mutedUntil }]) => mutedUntil ? { address, mutedUntil } : []
   );
-  const job = new import_chunk_RJOSATGT.Job(session, async () => {
+  const job = new import_chunk_HUDY23FY.Job(session, async () => {
     for (const { address, mutedUntil } of ends())
       if (mutedUntil <= session.clock.now()) entries.refresh(address);
     plan();
@@ -2687,11 +2738,11 @@ function followMutes({ session, entries }) {
 }
 var RECENT_NAMES = 50;
 var List = class {
-  summaries = new import_chunk_LGJ4LO25.Value(
+  summaries = new import_chunk_J6IU6K4O.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_LGJ4LO25.Value(false);
+  isCurrent = new import_chunk_J6IU6K4O.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -2716,7 +2767,7 @@ var List = class {
       );
     });
     session.stanzas.on((stanza) => {
-      const change = stanza.getChild("conversation", import_chunk_RJOSATGT.CONVERSATIONS);
+      const change = stanza.getChild("conversation", import_chunk_HUDY23FY.CONVERSATIONS);
       if (change && session.isFromAccount(stanza) && stanza.attrs.type === "headline")
         this.#receiveChange(change);
     });
@@ -2733,8 +2784,8 @@ var List = class {
       this.#selectNames();
       this.#publish();
     });
-    const loading = new import_chunk_RJOSATGT.Job(session, async () => this.#loadGroups());
-    const naming = new import_chunk_RJOSATGT.Job(session, () => this.#loadNames());
+    const loading = new import_chunk_HUDY23FY.Job(session, async () => this.#loadGroups());
+    const naming = new import_chunk_HUDY23FY.Job(session, () => this.#loadNames());
     entries.settled.on(() => {
       this.#hasSettled = true;
       this.#loadGroups();
@@ -2787,7 +2838,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_LGJ4LO25.isTrue)(deleted)) {
+    if ((0, import_chunk_J6IU6K4O.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -2816,7 +2867,7 @@ var List = class {
       const summary = saved.find((one) => one.address === address) ?? (isListed ? this.#summarise(address, unsent.has(address)) : void 0);
       if (isProvisional || summary && !this.#entry(address)) this.#provisional.add(address);
       else this.#provisional.delete(address);
-      if ((0, import_chunk_LGJ4LO25.isEqual)(summary, this.#shown.get(address))) continue;
+      if ((0, import_chunk_J6IU6K4O.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
@@ -2855,7 +2906,7 @@ var List = class {
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
     for (const { author, isAutomatic } of arrived) {
-      if (author !== import_chunk_LGJ4LO25.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (author !== import_chunk_J6IU6K4O.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!isAutomatic) unread = 0;
     }
     const latest = this.#preview(arrived.at(-1) ?? entry?.latest);
@@ -2917,7 +2968,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_LGJ4LO25.Signal();
+  changed = new import_chunk_J6IU6K4O.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
@@ -2951,7 +3002,7 @@ var Unlisted = class {
     if (this.#loaded.has(address)) return;
     this.#loaded.add(address);
     const { session, groups, markers } = this.#parts;
-    new import_chunk_RJOSATGT.Job(session, async (connection) => {
+    new import_chunk_HUDY23FY.Job(session, async (connection) => {
       const group = groups.get(address);
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
       if (!group.hasArchive) return;
@@ -3000,23 +3051,23 @@ var Unlisted = class {
 };
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_LGJ4LO25.Signal();
+  const announced = new import_chunk_J6IU6K4O.Signal();
   let originals = [];
   feed.arrived.on(({ record, stanza }) => {
-    if (record.kind !== "message" || record.author === import_chunk_LGJ4LO25.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_J6IU6K4O.OWN || record.isStep) return;
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
       originals = [...originals, record].slice(-ORIGINALS_MAX);
       if (text || !file || file.url) announced.emit(fold([record])[0]);
       return;
     }
-    if (!sources && !stanza?.getChild("alert", import_chunk_RJOSATGT.EIDER_NOTIFY)) return;
+    if (!sources && !stanza?.getChild("alert", import_chunk_HUDY23FY.EIDER_NOTIFY)) return;
     const versions = originals.filter(
       ({ conversation }) => conversation === record.conversation
     );
     const before = fold(versions);
     const messages = fold([...versions, record]);
-    const changed = messages.find((message, position) => !(0, import_chunk_LGJ4LO25.isEqual)(message, before[position]));
+    const changed = messages.find((message, position) => !(0, import_chunk_J6IU6K4O.isEqual)(message, before[position]));
     if (changed) announced.emit(changed);
   });
   return announced.on;
@@ -3028,11 +3079,13 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_LGJ4LO25.Signal();
+  arrived = new import_chunk_J6IU6K4O.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_LGJ4LO25.Signal();
+  deleted = new import_chunk_J6IU6K4O.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_LGJ4LO25.Signal();
+  stepsEnded = new import_chunk_J6IU6K4O.Signal();
+  /** Encrypted messages may now read differently. @type {Signal<void>} */
+  keysChanged = new import_chunk_J6IU6K4O.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -3052,12 +3105,12 @@ var Feed = class {
     this.#session = session;
     this.#groups = groups;
     session.stanzas.on((outer) => {
-      const stanza = (0, import_chunk_LGJ4LO25.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_LGJ4LO25.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_J6IU6K4O.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_J6IU6K4O.readRecord)(stanza, groups);
       if (!stanza || !record) return;
-      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_RJOSATGT.HINTS))
+      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_HUDY23FY.HINTS))
         record.isStep = true;
-      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_RJOSATGT.DELAY));
+      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_HUDY23FY.DELAY));
       this.#addInOrder({
         record,
         stanza,
@@ -3096,7 +3149,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_LGJ4LO25.domainOf)(address) !== (0, import_chunk_LGJ4LO25.domainOf)(this.#session.account);
+    return (0, import_chunk_J6IU6K4O.domainOf)(address) !== (0, import_chunk_J6IU6K4O.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -3127,7 +3180,7 @@ var Feed = class {
     const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, "live");
     if (!earlier && !decrypted) return this.add(arrival);
     this.#decryptingCount++;
-    const added = Promise.all([decrypted?.catch(import_chunk_RJOSATGT.logUnexpected), earlier]).then(([record]) => {
+    const added = Promise.all([decrypted?.catch(import_chunk_HUDY23FY.logUnexpected), earlier]).then(([record]) => {
       this.#decryptingCount--;
       if (this.#decrypting.get(conversation) === added) this.#decrypting.delete(conversation);
       this.add({ ...arrival, record: record ?? arrival.record });
@@ -3157,19 +3210,19 @@ var Feed = class {
   /** @param {(refusals: MessageRecord[]) => MessageRecord[]} change */
   #changeRefusals(change) {
     if (!this.#session.isStopped)
-      this.#session.storage.refusals.update(change).catch(import_chunk_RJOSATGT.logUnexpected);
+      this.#session.storage.refusals.update(change).catch(import_chunk_HUDY23FY.logUnexpected);
   }
 };
 function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_LGJ4LO25.export_xml)("message", { to, type, id: (0, import_chunk_LGJ4LO25.randomId)() }, marker, (0, import_chunk_LGJ4LO25.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_J6IU6K4O.export_xml)("message", { to, type, id: (0, import_chunk_J6IU6K4O.randomId)() }, marker, (0, import_chunk_J6IU6K4O.export_xml)("store", { xmlns: import_chunk_HUDY23FY.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_LGJ4LO25.Signal();
+  moved = new import_chunk_J6IU6K4O.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_LGJ4LO25.Signal();
+  marked = new import_chunk_J6IU6K4O.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -3186,7 +3239,7 @@ var Markers = class {
   constructor(parts) {
     const { session, feed, contacts, entries } = parts;
     this.#parts = parts;
-    this.#flush = new import_chunk_RJOSATGT.Job(session, (connection) => this.#sendAll(connection));
+    this.#flush = new import_chunk_HUDY23FY.Job(session, (connection) => this.#sendAll(connection));
     entries.settled.on(() => this.#unsent.size > 0 && this.#flush.schedule());
     session.opened.then(
       () => session.storage.marks.get().forEach((mark) => this.#marks.has(mark.conversation) || this.#add(mark)),
@@ -3195,19 +3248,19 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_LGJ4LO25.eventOf)(stanza, import_chunk_RJOSATGT.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_J6IU6K4O.eventOf)(stanza, import_chunk_HUDY23FY.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_LGJ4LO25.OWN && record.kind === "read")
+      if (record.author === import_chunk_J6IU6K4O.OWN && record.kind === "read")
         this.#move(conversation, record.target);
       const isReadable2 = record.kind === "message" && record.content.unsupported !== "encrypted";
-      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_RJOSATGT.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_LGJ4LO25.OWN && contacts.seesPresence(conversation)) {
+      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_HUDY23FY.RECEIPTS);
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_J6IU6K4O.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_LGJ4LO25.export_xml)("received", { xmlns: import_chunk_RJOSATGT.RECEIPTS, id: ids.id })
+            (0, import_chunk_J6IU6K4O.export_xml)("received", { xmlns: import_chunk_HUDY23FY.RECEIPTS, id: ids.id })
           )
         );
       }
@@ -3233,11 +3286,14 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_LGJ4LO25.readPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, address);
+    const item = await (0, import_chunk_J6IU6K4O.readPrivate)(connection, import_chunk_HUDY23FY.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
-  /** @param {readonly Message[]} messages The last one from somebody else, if that is known, and the user's own after it. */
-  markRead(messages) {
+  /**
+   * @param {readonly Message[]} messages The last one from somebody else, if that is known, and the user's own after it.
+   * @param {{isPrivate?: boolean}} options A private mark is only for the user's own devices.
+   */
+  markRead(messages, { isPrivate } = {}) {
     const { session, entries } = this.#parts;
     const [first] = messages;
     const { conversation } = first;
@@ -3256,7 +3312,7 @@ var Markers = class {
     const ids = (stored ?? entries.get(conversation)?.latest)?.ids;
     const mark = {
       conversation,
-      id: first.isOwn ? void 0 : first.ids.id,
+      id: first.isOwn || isPrivate ? void 0 : first.ids.id,
       stanza: ids?.source ?? ids?.stanza,
       announcement: ids?.source && ids.stanza,
       keys,
@@ -3291,7 +3347,7 @@ var Markers = class {
   /** @param {(marks: Mark[]) => Mark[]} change */
   #store(change) {
     const { storage, isLoggingOut } = this.#parts.session;
-    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_RJOSATGT.logUnexpected);
+    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_HUDY23FY.logUnexpected);
   }
   /** @param {Connection} connection */
   async #sendAll(connection) {
@@ -3302,7 +3358,7 @@ var Markers = class {
       const entry = entries.get(conversation);
       await this.#send(connection, mark);
       if (mark.endsUnreadMark && entry?.markedUnread) {
-        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_RJOSATGT.ignoreRefusal);
+        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_HUDY23FY.ignoreRefusal);
         this.#ended.add(entry);
       }
       this.#unsent.delete(mark);
@@ -3323,21 +3379,21 @@ var Markers = class {
     if (!group && id && await sendMarker(connection, conversation, id) && !announcement)
       return;
     if (!stanza || isRead) return;
-    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_RJOSATGT.ignoreRefusal)) {
-      const marker = (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id: announcement ?? stanza });
+    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_HUDY23FY.ignoreRefusal)) {
+      const marker = (0, import_chunk_J6IU6K4O.export_xml)("displayed", { xmlns: import_chunk_HUDY23FY.MARKERS, id: announcement ?? stanza });
       connection.send(markerMessage(conversation, marker, "groupchat"));
     }
-    const position = (0, import_chunk_LGJ4LO25.export_xml)("stanza-id", {
-      xmlns: import_chunk_RJOSATGT.STANZA_ID,
+    const position = (0, import_chunk_J6IU6K4O.export_xml)("stanza-id", {
+      xmlns: import_chunk_HUDY23FY.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_LGJ4LO25.export_xml)(
+    const item = (0, import_chunk_J6IU6K4O.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.DISPLAYED }, position)
+      (0, import_chunk_J6IU6K4O.export_xml)("displayed", { xmlns: import_chunk_HUDY23FY.DISPLAYED }, position)
     );
-    await (0, import_chunk_LGJ4LO25.publishPrivate)(connection, import_chunk_RJOSATGT.DISPLAYED, item).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    await (0, import_chunk_J6IU6K4O.publishPrivate)(connection, import_chunk_HUDY23FY.DISPLAYED, item).catch(import_chunk_HUDY23FY.ignoreRefusal);
   }
   /**
    * Each reader's marker goes to all members and into the archive, so only a small private group gets them.
@@ -3350,7 +3406,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known = this.#sizes.get(group.address);
     if (known && performance.now() - known.time < SIZE_CACHE_MS) return known.isSmall;
-    const members = (0, import_chunk_LGJ4LO25.readMembers)(connection, group);
+    const members = (0, import_chunk_J6IU6K4O.readMembers)(connection, group);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -3374,7 +3430,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_LGJ4LO25.export_xml)("displayed", { xmlns: import_chunk_RJOSATGT.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_J6IU6K4O.export_xml)("displayed", { xmlns: import_chunk_HUDY23FY.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -3383,9 +3439,52 @@ async function sendMarker(connection, to, id) {
   await connection.acknowledged().finally(stop);
   return isAccepted;
 }
-async function search({ session, groups }, words, conversation) {
-  if (!words.trim()) return [];
-  const connection = await session.connected();
+var ON_DEVICE_ROWS = 1e3;
+var SEPARATORS = /[\s!-/:-@]+/;
+var Search = class {
+  #parts;
+  /**
+   * The rows of the last search on the device, because the user is probably still typing.
+   * @type {{address: string, rows: import('./archive.js').Row[]} | undefined}
+   */
+  #loaded;
+  /** @param {import('../chat.js').Parts} parts */
+  constructor(parts) {
+    this.#parts = parts;
+    for (const { on } of [parts.feed.keysChanged, parts.feed.deleted, parts.session.online])
+      on(() => this.#loaded = void 0);
+  }
+  /** @param {string} words @param {string} [conversation] @param {boolean} [onDevice] */
+  async find(words, conversation, onDevice) {
+    if (!words.trim()) return [];
+    const { session } = this.#parts;
+    const connection = await session.connected();
+    if (conversation && (onDevice || await session.cipher?.wasEncrypted(connection, conversation)))
+      return this.#findOnDevice(connection, words, conversation);
+    return findOnServer(this.#parts, connection, words, conversation);
+  }
+  /** @param {Connection} connection @param {string} words @param {string} address */
+  async #findOnDevice(connection, words, address) {
+    const known = this.#loaded?.address === address ? this.#loaded.rows : [];
+    const archive = new Archive(connection, this.#parts.groups, address);
+    const newest = await archive.backTo(({ id }) => id === known.at(-1)?.id, ON_DEVICE_ROWS);
+    const rows = [...newest.isFound ? known.slice(0, -1) : [], ...newest.rows].slice(
+      -ON_DEVICE_ROWS
+    );
+    this.#loaded = { address, rows };
+    const wanted = simplify(words).split(SEPARATORS).filter(Boolean);
+    const found = fold(recordsOf(rows)).filter(({ text, file }) => {
+      const content = simplify(`${text} ${file?.name ?? ""}`);
+      return wanted.length > 0 && wanted.every((word) => content.includes(word));
+    });
+    return found.reverse().slice(0, PAGE_ROWS).map(withoutQuotation);
+  }
+};
+var withoutQuotation = (message) => ({
+  ...message,
+  replyTo: message.replyTo && { id: message.replyTo.id, text: "" }
+});
+async function findOnServer({ groups }, connection, words, conversation) {
   const query = (address) => new Archive(connection, groups, address).page({ words, before: "" });
   const { rows } = await query(conversation);
   const isGroup = conversation && groups.find(conversation);
@@ -3393,7 +3492,7 @@ async function search({ session, groups }, words, conversation) {
   const others = conversation ? [] : groups.all().filter((group) => group.isLocal);
   const [later, ...pages] = await Promise.all([
     changes,
-    ...others.map((group) => query(group.address).catch(import_chunk_RJOSATGT.ignoreRefusal))
+    ...others.map((group) => query(group.address).catch(import_chunk_HUDY23FY.ignoreRefusal))
   ]);
   const records = recordsOf([...rows, ...pages.flatMap((page) => page?.rows ?? [])]);
   const addresses = new Set(records.map((record) => record.conversation));
@@ -3406,9 +3505,7 @@ function resultsIn(address, records, changes, words) {
   );
   const current = fold([...found, ...changes.filter(belongs)]);
   const retracted = new Set(current.filter((message) => message.retracted).map(({ key }) => key));
-  return fold(found).flatMap(
-    (message) => retracted.has(message.key) ? [] : { ...message, replyTo: message.replyTo && { id: message.replyTo.id, text: "" } }
-  );
+  return fold(found).filter(({ key }) => !retracted.has(key)).map(withoutQuotation);
 }
 var isEncrypted = (record) => record.kind === "message" && record.content.encryption;
 var simplify = (text) => text.normalize("NFKD").replace(/[\u0300-\u036F]/g, "").toLowerCase();
@@ -3416,18 +3513,18 @@ function isOnlyQuoted(record, words) {
   if (record.kind !== "message" || !record.content.reply) return false;
   const { text, file, reply } = record.content;
   const [own, quoted] = [`${text} ${file?.name ?? ""}`, reply.text].map(simplify);
-  return simplify(words).split(/[\s!-/:-@]+/).some((word) => quoted.includes(word) && !own.includes(word));
+  return simplify(words).split(SEPARATORS).some((word) => quoted.includes(word) && !own.includes(word));
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_LGJ4LO25.checkPlatform)(options.WebSocket);
+  (0, import_chunk_J6IU6K4O.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
-    throw (0, import_chunk_RJOSATGT.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(options.address));
-  if (!address.includes("@")) throw (0, import_chunk_RJOSATGT.invalid)("The address must have the form user@domain.");
+    throw (0, import_chunk_HUDY23FY.invalid)("The URL must start with wss://.");
+  const address = (0, import_chunk_J6IU6K4O.bare)((0, import_chunk_J6IU6K4O.normalise)(options.address));
+  if (!address.includes("@")) throw (0, import_chunk_HUDY23FY.invalid)("The address must have the form user@domain.");
   if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
-    throw (0, import_chunk_RJOSATGT.invalid)('autoJoin must be "contacts" or "anybody".');
+    throw (0, import_chunk_HUDY23FY.invalid)('autoJoin must be "contacts" or "anybody".');
   return { ...options, address };
 }
 var HEADERS = ["authorization", "cookie", "expires"];
@@ -3447,7 +3544,7 @@ async function upload(session, connection, outbox, entry) {
     cancelBeat = connection.after(HEARTBEAT_MS, beat);
     if (performance.now() - beatAt < HEARTBEAT_MS / 2) return;
     beatAt = performance.now();
-    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_RJOSATGT.logUnexpected);
+    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_HUDY23FY.logUnexpected);
   }
   beat();
   try {
@@ -3459,21 +3556,42 @@ async function upload(session, connection, outbox, entry) {
   }
 }
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
-  if (sizeOf(plain) === 0) throw new import_chunk_RJOSATGT.ChatError("upload-failed", "The file is empty.");
-  if (!session.services?.uploads)
-    throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server does not accept files.");
+  if (sizeOf(plain) === 0) throw new import_chunk_HUDY23FY.ChatError("upload-failed", "The file is empty.");
   const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
-  const body = encrypted?.body ?? plain;
-  const size = sizeOf(body);
-  const type = !encrypted && entry.file?.type || "application/octet-stream";
-  const request = (0, import_chunk_LGJ4LO25.export_xml)("request", {
-    xmlns: import_chunk_RJOSATGT.UPLOAD,
-    filename: (encrypted ?? entry.file)?.name,
-    size,
+  const file = encrypted ?? { name: entry.file?.name, type: entry.file?.type, body: plain };
+  const discarding = new AbortController();
+  const unsubscribe = outbox.entries.subscribe(
+    (entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || discarding.abort()
+  );
+  try {
+    const link = await putFile(session, connection, file, {
+      signal: discarding.signal,
+      onProgress(sent) {
+        outbox.uploads.set(entry.id, sent / sizeOf(file.body));
+        outbox.changed.emit();
+        onProgress();
+      }
+    });
+    const location = encrypted ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
+    return { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
+  } finally {
+    unsubscribe();
+    outbox.uploads.delete(entry.id);
+  }
+}
+async function putFile(session, connection, file, { signal, onProgress } = {}) {
+  if (!session.services?.uploads)
+    throw new import_chunk_HUDY23FY.ChatError("unsupported", "The server does not accept files.");
+  const { name, body } = file;
+  const type = file.type || "application/octet-stream";
+  const request = (0, import_chunk_J6IU6K4O.export_xml)("request", {
+    xmlns: import_chunk_HUDY23FY.UPLOAD,
+    filename: name,
+    size: sizeOf(body),
     "content-type": type
   });
   const slot = await connection.request("get", request, session.services.uploads).catch((error) => {
-    throw error.isTemporary && !connection.error ? new import_chunk_RJOSATGT.ChatError("upload-failed", error.message, true) : error;
+    throw error.isTemporary && !connection.error ? new import_chunk_HUDY23FY.ChatError("upload-failed", error.message, true) : error;
   });
   const put = slot?.getChild("put");
   const headers = (put?.getChildren("header") ?? []).map((header) => [
@@ -3484,33 +3602,26 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
   const controller = new AbortController();
   const abort = () => controller.abort();
   let cancelDeadline = connection.after(STALL_MS, abort);
-  const subscriptions = [
-    () => cancelDeadline(),
-    connection.ended.on(abort),
-    outbox.entries.subscribe(
-      (entries) => entries.some((stored) => stored.id === entry.id && !stored.url) || abort()
-    )
-  ];
+  const subscriptions = [() => cancelDeadline(), connection.ended.on(abort)];
+  signal?.addEventListener("abort", abort);
   const status = await (typeof XMLHttpRequest === "function" ? putInBrowser : putWithFetch)({
     url: session.options.rewriteUploadUrl?.(url) ?? url,
-    headers: [...headers.filter(([name]) => HEADERS.includes(name)), ["content-type", type]],
+    headers: [
+      ...headers.filter(([header]) => HEADERS.includes(header)),
+      ["content-type", type]
+    ],
     body,
     signal: controller.signal,
     onProgress(sent) {
       cancelDeadline();
       cancelDeadline = connection.after(STALL_MS, abort);
-      outbox.uploads.set(entry.id, sent / size);
-      outbox.changed.emit();
-      onProgress();
+      onProgress?.(sent);
     }
   }).catch(() => 0);
   for (const unsubscribe of subscriptions) unsubscribe();
-  outbox.uploads.delete(entry.id);
   const link = slot?.getChild("get")?.attrs.url;
-  const location = encrypted && link ? { url: encrypted.link(link), isEncrypted: true } : { url: link };
-  const uploaded = { ...location, file: entry.file && { ...entry.file, size: sizeOf(plain) } };
-  if (status >= 200 && status < 300) return uploaded;
-  throw connection.error ?? new import_chunk_RJOSATGT.ChatError(
+  if (link && status >= 200 && status < 300) return link;
+  throw connection.error ?? new import_chunk_HUDY23FY.ChatError(
     "upload-failed",
     `The upload has failed${status ? ` with status ${status}` : ""}.`,
     true
@@ -3518,19 +3629,24 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
 }
 async function deleteFiles({ services }, connection, urls) {
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_LGJ4LO25.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("delete", { xmlns: import_chunk_RJOSATGT.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_RJOSATGT.logUnexpected);
+    const url = (0, import_chunk_J6IU6K4O.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("delete", { xmlns: import_chunk_HUDY23FY.EIDER_UPLOAD, url }), services?.uploads).catch(import_chunk_HUDY23FY.logUnexpected);
   }
 }
-async function copyOf(session, connection, { uri = "" }) {
-  const file = await download(session, connection, (0, import_chunk_LGJ4LO25.webUrlOf)(uri));
-  return file && (0, import_chunk_LGJ4LO25.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
+async function copyOf(session, connection, { uri = "", isEncrypted: isEncrypted2 }) {
+  const url = (0, import_chunk_J6IU6K4O.webUrlOf)(uri);
+  const needsCopy = (0, import_chunk_J6IU6K4O.isEncryptedUrl)(uri) && !isEncrypted2;
+  const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
+  if (needsCopy && !file)
+    throw new import_chunk_HUDY23FY.ChatError("download-failed", "The file cannot be downloaded.");
+  return file && (0, import_chunk_J6IU6K4O.isEncryptedUrl)(uri) ? session.cipher?.decryptFile(uri, file) : file;
 }
-async function download({ options, services, account }, connection, uri) {
+function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  if (!host || ![(0, import_chunk_LGJ4LO25.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host))
-    return void 0;
+  return Boolean(host) && [(0, import_chunk_J6IU6K4O.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
+}
+async function download({ options, services }, connection, uri) {
   const controller = new AbortController();
   const abort = () => controller.abort();
   const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
@@ -3540,12 +3656,12 @@ async function download({ options, services, account }, connection, uri) {
       signal: controller.signal
     });
     if ([404, 410].includes(response.status))
-      throw new import_chunk_RJOSATGT.ChatError("upload-failed", "The file has been deleted.");
+      throw new import_chunk_HUDY23FY.ChatError("upload-failed", "The file has been deleted.");
     const size = Number(response.headers.get("content-length"));
     const fits = size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
     return response.ok && fits ? await response.blob() : void 0;
   } catch (error) {
-    if (connection.error || error instanceof import_chunk_RJOSATGT.ChatError) throw connection.error ?? error;
+    if (connection.error || error instanceof import_chunk_HUDY23FY.ChatError) throw connection.error ?? error;
     return void 0;
   } finally {
     for (const stop of stops) stop();
@@ -3554,7 +3670,7 @@ async function download({ options, services, account }, connection, uri) {
 async function bodyOf(session, { id, uri }) {
   if (!uri) {
     const bytes = await session.storage.file(id);
-    if (!bytes) throw new import_chunk_RJOSATGT.ChatError("upload-failed", "The file is no longer in the store.");
+    if (!bytes) throw new import_chunk_HUDY23FY.ChatError("upload-failed", "The file is no longer in the store.");
     return (
       /** @type {Uint8Array<ArrayBuffer>} */
       bytes
@@ -3565,7 +3681,7 @@ async function bodyOf(session, { id, uri }) {
     if (response.status >= 400) throw new Error(`status ${response.status}`);
     return await response.blob();
   } catch (error) {
-    throw new import_chunk_RJOSATGT.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
+    throw new import_chunk_HUDY23FY.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
   }
 }
 function putInBrowser({ url, headers, body, signal, onProgress }) {
@@ -3636,7 +3752,7 @@ var Sender = class {
     this.#parts = parts;
     this.#outbox = outbox;
     this.#address = address;
-    this.#job = new import_chunk_RJOSATGT.Job(parts.session, (connection) => this.#step(connection));
+    this.#job = new import_chunk_HUDY23FY.Job(parts.session, (connection) => this.#step(connection));
     parts.feed.deleted.on(() => this.#anchor = void 0);
     parts.session.online.on(() => this.#anchor = void 0);
   }
@@ -3667,13 +3783,13 @@ var Sender = class {
         await upload(this.#parts.session, connection, this.#outbox, entry);
       else await this.#deliver(connection, entry);
     } catch (thrown) {
-      (0, import_chunk_RJOSATGT.logUnexpected)(thrown);
-      const error = thrown instanceof import_chunk_RJOSATGT.ChatError ? thrown : new import_chunk_RJOSATGT.ChatError("unexpected", `${thrown}`, true);
+      (0, import_chunk_HUDY23FY.logUnexpected)(thrown);
+      const error = thrown instanceof import_chunk_HUDY23FY.ChatError ? thrown : new import_chunk_HUDY23FY.ChatError("unexpected", `${thrown}`, true);
       const isExhausted = SUSPICIOUS.includes(error.code) && ++this.#failures.suspicious >= SUSPICIOUS_ATTEMPTS;
       if (!error.isTemporary || isExhausted)
         return this.#fail(entry, entry.attempt ? "unconfirmed" : "failed", error);
       if (error !== connection.error)
-        this.#failures.retryAt = performance.now() + (0, import_chunk_RJOSATGT.backoff)(this.#failures.count++);
+        this.#failures.retryAt = performance.now() + (0, import_chunk_HUDY23FY.backoff)(this.#failures.count++);
       this.wake();
     }
   }
@@ -3714,7 +3830,7 @@ var Sender = class {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_LGJ4LO25.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_J6IU6K4O.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -3747,7 +3863,7 @@ var Sender = class {
   async #findAnchor(archive) {
     if (this.#anchor && this.#parts.session.clock.now() - this.#anchor.time < ANCHOR_REUSE_MS)
       return this.#anchor.id;
-    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_RJOSATGT.ignoreRefusal))?.rows[0]?.id;
+    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_HUDY23FY.ignoreRefusal))?.rows[0]?.id;
   }
   /**
    * The check before a resend. It throws if the archive cannot tell.
@@ -3765,12 +3881,12 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_LGJ4LO25.export_xml)("resend", {
-      xmlns: import_chunk_RJOSATGT.EIDER_RESEND,
+    const resend = (0, import_chunk_J6IU6K4O.export_xml)("resend", {
+      xmlns: import_chunk_HUDY23FY.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
     if (!this.#parts.groups.find(entry.to))
-      await connection.request("set", resend).catch(import_chunk_RJOSATGT.ignoreRefusal);
+      await connection.request("set", resend).catch(import_chunk_HUDY23FY.ignoreRefusal);
     return false;
   }
   /**
@@ -3787,10 +3903,10 @@ var Sender = class {
     const subscriptions = [
       connection.received.on((stanza) => {
         if (stanza.attrs.id === entry.id && stanza.attrs.type === "error")
-          seen.refusal = (0, import_chunk_RJOSATGT.errorOf)(stanza.getChild("error"));
+          seen.refusal = (0, import_chunk_HUDY23FY.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_LGJ4LO25.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_J6IU6K4O.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -3803,7 +3919,7 @@ var Sender = class {
           /** @type {ChatError} */
           error
         );
-        if (!(0, import_chunk_RJOSATGT.isPermanent)(seen.refusal)) throw error;
+        if (!(0, import_chunk_HUDY23FY.isPermanent)(seen.refusal)) throw error;
       }
       await this.#parts.feed.decrypted(entry.to);
       const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
@@ -3839,12 +3955,12 @@ var Sender = class {
   /** @param {Entry} entry @param {'failed' | 'unconfirmed'} state @param {ChatError} error */
   async #fail(entry, state, error) {
     this.#failures.id = "";
-    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_RJOSATGT.reasonOf)(error) } });
+    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_HUDY23FY.reasonOf)(error) } });
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_LGJ4LO25.OWN) && (record.ids.origin ?? record.ids.id) === id;
-  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_J6IU6K4O.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_HUDY23FY.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
     record: result?.rows.find(isEntry)?.record,
@@ -3853,7 +3969,7 @@ async function lookUp(archive, { id, attempt }) {
     isReadable: Boolean(result)
   };
 }
-var unconfirmed = () => new import_chunk_RJOSATGT.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
+var unconfirmed = () => new import_chunk_HUDY23FY.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
 var uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
 function nextMessage(entries) {
   const attempted = entries.find((entry) => entry.attempt);
@@ -3867,7 +3983,7 @@ function nextMessage(entries) {
   return isNewFile || entries.slice(0, position).some(({ id }) => named.includes(id)) ? void 0 : next;
 }
 var nextUpload = (entries) => entries.find(uploadsAside);
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_LGJ4LO25.OWN, ids: { origin: id }, time });
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_J6IU6K4O.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -3885,7 +4001,7 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_LGJ4LO25.Signal();
+  changed = new import_chunk_J6IU6K4O.Signal();
   /** The progress of uploads, by entry. @type {Map<string, number>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
@@ -3927,14 +4043,14 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_LGJ4LO25.randomId)(),
+        id: (0, import_chunk_J6IU6K4O.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
       if (entry.reply?.isEncrypted && !isEncrypted2)
         entry.reply = { ...entry.reply, text: "" };
       const { kind } = this.recordOf(entry);
       if (!entry.changes && kind !== "message")
-        throw (0, import_chunk_RJOSATGT.invalid)("The elements need a namespace of your own.");
+        throw (0, import_chunk_HUDY23FY.invalid)("The elements need a namespace of your own.");
       added.push(entry);
     }
     if (blob)
@@ -3952,10 +4068,10 @@ var Outbox = class {
         const entry = this.entries.get().find((one) => one.id === id);
         const isEnding = session.isStopped || session.isLoggingOut || !this.#storage.device.get();
         if (entry?.failure)
-          reject(new import_chunk_RJOSATGT.ChatError(entry.failure.error.code, entry.failure.error.message));
+          reject(new import_chunk_HUDY23FY.ChatError(entry.failure.error.code, entry.failure.error.message));
         else if (isEnding)
           reject(
-            new import_chunk_RJOSATGT.ChatError(
+            new import_chunk_HUDY23FY.ChatError(
               "closed",
               "The client was closed before the message was stored."
             )
@@ -3963,7 +4079,7 @@ var Outbox = class {
         else if (!entry && last?.attempt) resolve(void 0);
         else if (!entry)
           reject(
-            new import_chunk_RJOSATGT.ChatError(
+            new import_chunk_HUDY23FY.ChatError(
               "unconfirmed",
               "The message was discarded, or another tab has sent it."
             )
@@ -4053,17 +4169,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_LGJ4LO25.isWebUrl)(url);
-    const payload = (0, import_chunk_LGJ4LO25.readPayload)(
-      (0, import_chunk_LGJ4LO25.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_J6IU6K4O.isWebUrl)(url);
+    const payload = (0, import_chunk_J6IU6K4O.readPayload)(
+      (0, import_chunk_J6IU6K4O.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
       const location = url ? { url } : { progress: this.uploads.get(id) ?? 0 };
-      payload.content.file = { ...(0, import_chunk_LGJ4LO25.infoOf)(payload.content.file ?? file), ...location };
+      payload.content.file = { ...(0, import_chunk_J6IU6K4O.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_LGJ4LO25.OWN,
+      author: import_chunk_J6IU6K4O.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -4109,7 +4225,7 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known = [names.of(address), name, nickname];
-      const searched = [...known, (0, import_chunk_LGJ4LO25.userOf)(address)].join(" ").toLowerCase();
+      const searched = [...known, (0, import_chunk_J6IU6K4O.userOf)(address)].join(" ").toLowerCase();
       const isPerson = address.includes("@") && address !== session.account;
       if (isPerson && words.every((word) => searched.includes(word))) {
         found.set(address, found.get(address) ?? known.find(Boolean));
@@ -4121,18 +4237,18 @@ var Finder = class {
   async #readMembers(connection) {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
-      await group.ready(connection).catch(import_chunk_RJOSATGT.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_LGJ4LO25.readMembers)(connection, group) : [];
+      await group.ready(connection).catch(import_chunk_HUDY23FY.ignoreRefusal);
+      return group.info && !group.isPublic ? (0, import_chunk_J6IU6K4O.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_LGJ4LO25.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_LGJ4LO25.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_J6IU6K4O.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_J6IU6K4O.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.SEARCH }, field), host).catch(import_chunk_RJOSATGT.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.SEARCH }, field), host).catch(import_chunk_HUDY23FY.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -4146,25 +4262,25 @@ async function searchHost(connection, words) {
 var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 async function mayInvite(session) {
-  const query = (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.DISCO_ITEMS, node: import_chunk_RJOSATGT.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_LGJ4LO25.domainOf)(session.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const query = (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.DISCO_ITEMS, node: import_chunk_HUDY23FY.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_J6IU6K4O.domainOf)(session.account)).catch(import_chunk_HUDY23FY.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 async function invitationLink(session, room) {
-  const host = (0, import_chunk_LGJ4LO25.domainOf)(session.account);
-  const command = { xmlns: import_chunk_RJOSATGT.COMMANDS, node: room ? INVITE_TO_ROOM : INVITE, action: "execute" };
-  let result = await session.request("set", (0, import_chunk_LGJ4LO25.export_xml)("command", { ...command }), host);
+  const host = (0, import_chunk_J6IU6K4O.domainOf)(session.account);
+  const command = { xmlns: import_chunk_HUDY23FY.COMMANDS, node: room ? INVITE_TO_ROOM : INVITE, action: "execute" };
+  let result = await session.request("set", (0, import_chunk_J6IU6K4O.export_xml)("command", { ...command }), host);
   if (room) {
-    const answer = (0, import_chunk_LGJ4LO25.export_xml)(
+    const answer = (0, import_chunk_J6IU6K4O.export_xml)(
       "command",
       { ...command, sessionid: result?.attrs.sessionid },
-      (0, import_chunk_LGJ4LO25.form)({ room })
+      (0, import_chunk_J6IU6K4O.form)({ room })
     );
     result = await session.request("set", answer, host);
   }
-  const link = (0, import_chunk_LGJ4LO25.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_J6IU6K4O.fieldOf)(result, "landing-url");
   if (!link)
-    throw new import_chunk_RJOSATGT.ChatError(
+    throw new import_chunk_HUDY23FY.ChatError(
       "not-allowed",
       result?.getChildText("note") ?? "The server has created no link."
     );
@@ -4178,25 +4294,25 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_LGJ4LO25.export_xml)(action, { xmlns: import_chunk_RJOSATGT.BLOCKING }, (0, import_chunk_LGJ4LO25.export_xml)("item", { jid: (0, import_chunk_LGJ4LO25.normalise)(address) }, report))
+      (0, import_chunk_J6IU6K4O.export_xml)(action, { xmlns: import_chunk_HUDY23FY.BLOCKING }, (0, import_chunk_J6IU6K4O.export_xml)("item", { jid: (0, import_chunk_J6IU6K4O.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_LGJ4LO25.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_LGJ4LO25.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_J6IU6K4O.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_J6IU6K4O.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_LGJ4LO25.export_xml)("stanza-id", { xmlns: import_chunk_RJOSATGT.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_J6IU6K4O.export_xml)("stanza-id", { xmlns: import_chunk_HUDY23FY.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_LGJ4LO25.export_xml)("decrypted", { xmlns: import_chunk_RJOSATGT.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_LGJ4LO25.export_xml)(
+      const decrypted = body && (0, import_chunk_J6IU6K4O.export_xml)("decrypted", { xmlns: import_chunk_HUDY23FY.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_J6IU6K4O.export_xml)(
         "report",
-        { xmlns: import_chunk_RJOSATGT.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
+        { xmlns: import_chunk_HUDY23FY.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
         decrypted
       );
@@ -4214,23 +4330,23 @@ function peopleActions(parts) {
       );
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_LGJ4LO25.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_J6IU6K4O.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
       session.sendPresence();
     },
     mayInvite: () => mayInvite(session),
-    invitationLink: async ({ group } = {}) => invitationLink(session, group && (0, import_chunk_LGJ4LO25.normalise)(group))
+    invitationLink: async ({ group } = {}) => invitationLink(session, group && (0, import_chunk_J6IU6K4O.normalise)(group))
   };
 }
 async function add({ session, contacts }, jid, name) {
   const connection = await session.connected();
   const known = contacts.items.get(jid);
-  const item = (0, import_chunk_LGJ4LO25.export_xml)("item", { jid, name: name ?? known?.attrs.name }, known?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, item));
+  const item = (0, import_chunk_J6IU6K4O.export_xml)("item", { jid, name: name ?? known?.attrs.name }, known?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.ROSTER }, item));
   for (const type of ["subscribed", "subscribe"])
-    connection.send((0, import_chunk_LGJ4LO25.export_xml)("presence", { to: jid, type }));
+    connection.send((0, import_chunk_J6IU6K4O.export_xml)("presence", { to: jid, type }));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -4238,10 +4354,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }, (0, import_chunk_LGJ4LO25.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.ROSTER }, (0, import_chunk_J6IU6K4O.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_LGJ4LO25.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_J6IU6K4O.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -4251,20 +4367,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_LGJ4LO25.Value(
+  list = new import_chunk_J6IU6K4O.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_LGJ4LO25.Value(
+  requests = new import_chunk_J6IU6K4O.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_LGJ4LO25.Value(
+  blocked = new import_chunk_J6IU6K4O.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_LGJ4LO25.Signal();
+  renamed = new import_chunk_J6IU6K4O.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -4274,8 +4390,8 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.ROSTER }), (0, import_chunk_LGJ4LO25.export_xml)("blocklist", { xmlns: import_chunk_RJOSATGT.BLOCKING })].map(
-          (query) => session.cache.get(connection, query).catch(import_chunk_RJOSATGT.ignoreRefusal)
+        [(0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.ROSTER }), (0, import_chunk_J6IU6K4O.export_xml)("blocklist", { xmlns: import_chunk_HUDY23FY.BLOCKING })].map(
+          (query) => session.cache.get(connection, query).catch(import_chunk_HUDY23FY.ignoreRefusal)
         )
       );
       const before = [...this.items.keys()];
@@ -4287,7 +4403,7 @@ var Contacts = class {
       this.renamed.emit(before.filter((address) => !this.has(address)));
     });
     session.stanzas.on((stanza) => {
-      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER))
+      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER))
         this.#receivePresence(stanza);
       if (stanza.is("iq") && stanza.attrs.type === "set" && session.isFromAccount(stanza))
         this.#receivePush(stanza);
@@ -4310,9 +4426,9 @@ var Contacts = class {
     const [change] = stanza.getChildElements();
     const named = addressesIn(change);
     const others = this.blocked.get().filter((address) => !named.includes(address));
-    if (change?.is("query", import_chunk_RJOSATGT.ROSTER)) this.#applyRoster(change);
-    if (change?.is("block", import_chunk_RJOSATGT.BLOCKING)) this.blocked.set([...others, ...named]);
-    if (change?.is("unblock", import_chunk_RJOSATGT.BLOCKING)) this.blocked.set(named.length ? others : []);
+    if (change?.is("query", import_chunk_HUDY23FY.ROSTER)) this.#applyRoster(change);
+    if (change?.is("block", import_chunk_HUDY23FY.BLOCKING)) this.blocked.set([...others, ...named]);
+    if (change?.is("unblock", import_chunk_HUDY23FY.BLOCKING)) this.blocked.set(named.length ? others : []);
   }
   /** @param {Element | undefined} roster */
   #applyRoster(roster) {
@@ -4328,7 +4444,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_LGJ4LO25.bare)(from);
+    const address = (0, import_chunk_J6IU6K4O.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -4350,7 +4466,7 @@ var Contacts = class {
       const presence = PRESENCES.find((one) => devices.includes(one)) ?? "offline";
       return { address, name: attrs.name, presence, isPending: attrs.ask === "subscribe" };
     });
-    this.list.set((0, import_chunk_LGJ4LO25.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_J6IU6K4O.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var PICTURE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
@@ -4358,7 +4474,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_LGJ4LO25.Signal();
+  changed = new import_chunk_J6IU6K4O.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -4373,11 +4489,11 @@ var Profiles = class {
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_LGJ4LO25.bare)(from);
-    const fromGroup = stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER);
+    const address = (0, import_chunk_J6IU6K4O.bare)(from);
+    const fromGroup = stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
-    const hash = stanza.getChild("x", import_chunk_RJOSATGT.VCARD_UPDATE)?.getChild("photo")?.text();
+    const hash = stanza.getChild("x", import_chunk_HUDY23FY.VCARD_UPDATE)?.getChild("photo")?.text();
     if (fromGroup || hash === void 0 || hash === (this.#hashes.get(address) ?? "")) return;
     this.#hashes.set(address, hash);
     if (this.#cache.has(address)) this.changed.emit(address);
@@ -4397,9 +4513,9 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_LGJ4LO25.domainOf)(address) === this.#session.services?.rooms) return void 0;
-    const items = await (0, import_chunk_LGJ4LO25.itemsOf)(
-      this.#session.request("get", (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node: import_chunk_RJOSATGT.NICKNAME })), address)
+    if ((0, import_chunk_J6IU6K4O.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    const items = await (0, import_chunk_J6IU6K4O.itemsOf)(
+      this.#session.request("get", (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("items", { node: import_chunk_HUDY23FY.NICKNAME })), address)
     );
     return items.at(-1)?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
   }
@@ -4409,17 +4525,17 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const changed = name === void 0 ? [] : [(0, import_chunk_LGJ4LO25.export_xml)("FN", {}, name)];
+    const changed = name === void 0 ? [] : [(0, import_chunk_J6IU6K4O.export_xml)("FN", {}, name)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
-        throw (0, import_chunk_RJOSATGT.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
-      const data = btoa((0, import_chunk_LGJ4LO25.binary)(new Uint8Array(await picture.arrayBuffer())));
-      changed.push((0, import_chunk_LGJ4LO25.export_xml)("PHOTO", {}, (0, import_chunk_LGJ4LO25.export_xml)("TYPE", {}, picture.type), (0, import_chunk_LGJ4LO25.export_xml)("BINVAL", {}, data)));
+        throw (0, import_chunk_HUDY23FY.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
+      const data = btoa((0, import_chunk_J6IU6K4O.binary)(new Uint8Array(await picture.arrayBuffer())));
+      changed.push((0, import_chunk_J6IU6K4O.export_xml)("PHOTO", {}, (0, import_chunk_J6IU6K4O.export_xml)("TYPE", {}, picture.type), (0, import_chunk_J6IU6K4O.export_xml)("BINVAL", {}, data)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_LGJ4LO25.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }, kept, changed),
+      (0, import_chunk_J6IU6K4O.export_xml)("vCard", { xmlns: import_chunk_HUDY23FY.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -4427,14 +4543,14 @@ var Profiles = class {
   /** @param {string} address */
   async #card(address) {
     const connection = await this.#session.connected();
-    return connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("vCard", { xmlns: import_chunk_RJOSATGT.VCARD }), address).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    return connection.request("get", (0, import_chunk_J6IU6K4O.export_xml)("vCard", { xmlns: import_chunk_HUDY23FY.VCARD }), address).catch(import_chunk_HUDY23FY.ignoreRefusal);
   }
 };
 function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_LGJ4LO25.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_J6IU6K4O.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -4447,7 +4563,7 @@ var Names = class {
   /** @type {Map<string, {name?: string, time: number}>} */
   #cache = /* @__PURE__ */ new Map();
   /** A caller often wants the names that the previous one is loading. */
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'contacts' | 'profiles'>} parts */
   constructor({ session, contacts, profiles }) {
     this.#session = session;
@@ -4471,23 +4587,23 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_LGJ4LO25.bare)(address) || this.#contacts.items.get(address)?.attrs.name)
+    if (!address || address !== (0, import_chunk_J6IU6K4O.bare)(address) || this.#contacts.items.get(address)?.attrs.name)
       return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** @param {string[]} addresses */
   async #request(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_LGJ4LO25.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("names", { xmlns: import_chunk_RJOSATGT.EIDER_NAMES }, items)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_J6IU6K4O.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_J6IU6K4O.export_xml)("names", { xmlns: import_chunk_HUDY23FY.EIDER_NAMES }, items)).catch(import_chunk_HUDY23FY.ignoreRefusal);
     const names = new Map(
       result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs.name])
     );
     for (const address of addresses) {
-      const asksRemote = this.#contacts.has(address) && (0, import_chunk_LGJ4LO25.domainOf)(address) !== (0, import_chunk_LGJ4LO25.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && (0, import_chunk_J6IU6K4O.domainOf)(address) !== (0, import_chunk_J6IU6K4O.domainOf)(this.#session.account);
       const known = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, { name: names.get(address) ?? known, time: Date.now() });
-      if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(import_chunk_RJOSATGT.logUnexpected);
+      if (asksRemote && !names.has(address)) this.#loadNickname(address).catch(import_chunk_HUDY23FY.logUnexpected);
     }
   }
   /** @param {string} address */
@@ -4508,12 +4624,12 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string}} options */
-  async publish(node, payload, { id = (0, import_chunk_LGJ4LO25.randomId)(), service } = {}) {
-    const request = (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("publish", { node }, (0, import_chunk_LGJ4LO25.export_xml)("item", { id }, (0, import_chunk_LGJ4LO25.fromPlain)(payload))));
+  async publish(node, payload, { id = (0, import_chunk_J6IU6K4O.randomId)(), service } = {}) {
+    const request = (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("publish", { node }, (0, import_chunk_J6IU6K4O.export_xml)("item", { id }, (0, import_chunk_J6IU6K4O.fromPlain)(payload))));
     const to = await this.#service(service);
     await this.#session.request("set", request, to).catch(async (error) => {
       if (error.code !== "item-not-found") throw error;
-      await this.#session.request("set", (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("create", { node })), to);
+      await this.#session.request("set", (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("create", { node })), to);
       await this.#session.request("set", request, to);
     });
     return id;
@@ -4523,7 +4639,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_LGJ4LO25.Value(
+    const items = new import_chunk_J6IU6K4O.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -4532,13 +4648,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -4549,14 +4665,14 @@ var Pubsub = class {
       );
       meanwhile = void 0;
     };
-    const reload = new import_chunk_RJOSATGT.Job(session, load);
+    const reload = new import_chunk_HUDY23FY.Job(session, load);
     const subscriptions = [
       session.online.on(() => reload.schedule()),
       session.stanzas.on((stanza) => {
-        const event = stanza.getChild("event", import_chunk_RJOSATGT.EVENT)?.getChildElements()[0];
+        const event = stanza.getChild("event", import_chunk_HUDY23FY.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_LGJ4LO25.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_J6IU6K4O.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -4565,10 +4681,10 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_LGJ4LO25.pubsub)(
-        (0, import_chunk_LGJ4LO25.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_J6IU6K4O.pubsub)(
+        (0, import_chunk_J6IU6K4O.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
-      await session.connection?.request("set", request, to).catch(import_chunk_RJOSATGT.logUnexpected);
+      await session.connection?.request("set", request, to).catch(import_chunk_HUDY23FY.logUnexpected);
     };
     this.#views.add(view);
     await session.connected().then(load).catch((error) => close().then(() => Promise.reject(error)));
@@ -4578,8 +4694,8 @@ var Pubsub = class {
   async #service(named) {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
-    if (!service) throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_LGJ4LO25.normalise)(service);
+    if (!service) throw new import_chunk_HUDY23FY.ChatError("unsupported", "The server has no pubsub service.");
+    return (0, import_chunk_J6IU6K4O.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -4587,7 +4703,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_LGJ4LO25.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_J6IU6K4O.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 function fieldsOf(target) {
   if (!("service" in target)) {
@@ -4600,7 +4716,7 @@ function fieldsOf(target) {
   }
   const { service, token, silent, sandbox } = target;
   if (!service || !token || typeof token !== "string")
-    throw (0, import_chunk_RJOSATGT.invalid)("A push registration needs a service and a token.");
+    throw (0, import_chunk_HUDY23FY.invalid)("A push registration needs a service and a token.");
   return {
     service,
     device_id: token,
@@ -4610,24 +4726,24 @@ function fieldsOf(target) {
 }
 function pushActions(session) {
   let enabled;
-  const service = { xmlns: import_chunk_RJOSATGT.PUSH, jid: (0, import_chunk_LGJ4LO25.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_HUDY23FY.PUSH, jid: (0, import_chunk_J6IU6K4O.domainOf)(session.account) };
   async function register2(fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_LGJ4LO25.export_xml)("enable", attrs, (0, import_chunk_LGJ4LO25.form)(fields)) : (0, import_chunk_LGJ4LO25.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_J6IU6K4O.export_xml)("enable", attrs, (0, import_chunk_J6IU6K4O.form)(fields)) : (0, import_chunk_J6IU6K4O.export_xml)("disable", attrs)
     );
     enabled = fields;
   }
-  const renewal = new import_chunk_RJOSATGT.Job(session, async () => enabled && register2(enabled));
+  const renewal = new import_chunk_HUDY23FY.Job(session, async () => enabled && register2(enabled));
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("vapid", { xmlns: import_chunk_RJOSATGT.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_J6IU6K4O.export_xml)("vapid", { xmlns: import_chunk_HUDY23FY.EIDER_PUSH })))?.text() ?? "",
     enable: async (target) => register2(fieldsOf(target)),
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_LGJ4LO25.export_xml)("disable", { ...service, node })) : register2(void 0));
+      await (node ? session.request("set", (0, import_chunk_J6IU6K4O.export_xml)("disable", { ...service, node })) : register2(void 0));
     }
   };
 }
@@ -4645,8 +4761,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_LGJ4LO25.export_xml)("time", { xmlns: import_chunk_RJOSATGT.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_LGJ4LO25.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.ignoreRefusal);
+    const request = (0, import_chunk_J6IU6K4O.export_xml)("time", { xmlns: import_chunk_HUDY23FY.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_J6IU6K4O.domainOf)(connection.account)).catch(import_chunk_HUDY23FY.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -4654,7 +4770,7 @@ var Clock = class {
     const clockOffsetMs = [0, stored].find((one) => least <= one && one <= most) ?? Math.round((least + most) / 2);
     this.#offsetMs = clockOffsetMs;
     if (clockOffsetMs !== stored)
-      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_RJOSATGT.logUnexpected);
+      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_HUDY23FY.logUnexpected);
   }
 };
 var TAG = "eider-etag";
@@ -4681,9 +4797,9 @@ var SLOWEST_BYTES_PER_MS = 4;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_LGJ4LO25.Signal();
+  received = new import_chunk_J6IU6K4O.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_LGJ4LO25.Signal();
+  ended = new import_chunk_J6IU6K4O.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -4705,7 +4821,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_LGJ4LO25.export_xml)("open", { xmlns: import_chunk_RJOSATGT.FRAMING, to: (0, import_chunk_LGJ4LO25.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_J6IU6K4O.export_xml)("open", { xmlns: import_chunk_HUDY23FY.FRAMING, to: (0, import_chunk_J6IU6K4O.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -4713,11 +4829,11 @@ var Connection = class {
   /** Does nothing if the connection has ended. @param {Element} element */
   send(element) {
     if (this.error) return;
-    element.attrs.xmlns ??= import_chunk_RJOSATGT.CLIENT;
-    const text = (0, import_chunk_LGJ4LO25.serialise)(element);
-    const bytes = (0, import_chunk_LGJ4LO25.utf8)(text).length;
+    element.attrs.xmlns ??= import_chunk_HUDY23FY.CLIENT;
+    const text = (0, import_chunk_J6IU6K4O.serialise)(element);
+    const bytes = (0, import_chunk_J6IU6K4O.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
-      throw new import_chunk_RJOSATGT.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
+      throw new import_chunk_HUDY23FY.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     this.#socket.send(text);
     if (!STANZAS.includes(element.name)) return;
     this.#counts.sent++;
@@ -4731,7 +4847,7 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_LGJ4LO25.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
+    this.send((0, import_chunk_J6IU6K4O.export_xml)("r", { xmlns: import_chunk_HUDY23FY.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
@@ -4741,14 +4857,14 @@ var Connection = class {
     this.isInDoubt = true;
     this.next(() => true, CHECK_MS + this.#transmittingMs()).then(
       () => this.isInDoubt = false,
-      () => this.drop((0, import_chunk_RJOSATGT.offline)("The server does not answer."))
+      () => this.drop((0, import_chunk_HUDY23FY.offline)("The server does not answer."))
     );
   }
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_LGJ4LO25.export_xml)("r", { xmlns: import_chunk_RJOSATGT.SM }));
-    await this.next((element) => element.is("a", import_chunk_RJOSATGT.SM) && Number(element.attrs.h) >= sent);
+    this.send((0, import_chunk_J6IU6K4O.export_xml)("r", { xmlns: import_chunk_HUDY23FY.SM }));
+    await this.next((element) => element.is("a", import_chunk_HUDY23FY.SM) && Number(element.attrs.h) >= sent);
   }
   /**
    * Sends an IQ request, and returns the payload of its result.
@@ -4757,12 +4873,12 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_LGJ4LO25.randomId)()) {
-    this.send((0, import_chunk_LGJ4LO25.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_J6IU6K4O.randomId)()) {
+    this.send((0, import_chunk_J6IU6K4O.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
-    if (answer.attrs.type === "error") throw (0, import_chunk_RJOSATGT.errorOf)(answer.getChild("error"));
+    if (answer.attrs.type === "error") throw (0, import_chunk_HUDY23FY.errorOf)(answer.getChild("error"));
     return answer.getChildElements()[0];
   }
   /** @param {(element: Element) => boolean} isWanted @returns {Promise<Element>} */
@@ -4775,7 +4891,7 @@ var Connection = class {
         this.ended.on(reject),
         this.after(
           timeoutMs,
-          () => reject(new import_chunk_RJOSATGT.ChatError("timeout", "The request got no answer.", true))
+          () => reject(new import_chunk_HUDY23FY.ChatError("timeout", "The request got no answer.", true))
         )
       );
     }).finally(() => stops.forEach((stop) => stop()));
@@ -4803,16 +4919,16 @@ var Connection = class {
   async close() {
     if (this.fullAddress) {
       this.#acknowledge();
-      this.send((0, import_chunk_LGJ4LO25.export_xml)("close", { xmlns: import_chunk_RJOSATGT.FRAMING }));
+      this.send((0, import_chunk_J6IU6K4O.export_xml)("close", { xmlns: import_chunk_HUDY23FY.FRAMING }));
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
     }
     this.drop();
   }
   /** Ends the session as a network failure would. The server then compares the next session's messages with earlier ones. */
-  drop({ code, message } = (0, import_chunk_RJOSATGT.offline)()) {
+  drop({ code, message } = (0, import_chunk_HUDY23FY.offline)()) {
     if (this.error) return;
-    this.error = new import_chunk_RJOSATGT.ChatError(code, message, true);
+    this.error = new import_chunk_HUDY23FY.ChatError(code, message, true);
     this.#socket.close();
     this.ended.emit(this.error);
   }
@@ -4820,11 +4936,11 @@ var Connection = class {
   #receive(frame) {
     if (this.error) return;
     const element = parseFrame(frame);
-    if (element.is("error")) return this.drop((0, import_chunk_RJOSATGT.errorOf)(element));
+    if (element.is("error")) return this.drop((0, import_chunk_HUDY23FY.errorOf)(element));
     if (element.is("close")) return this.drop();
     if (STANZAS.includes(element.getName())) this.#counts.received++;
-    if (element.is("r", import_chunk_RJOSATGT.SM)) this.#acknowledge();
-    if (element.is("a", import_chunk_RJOSATGT.SM)) {
+    if (element.is("r", import_chunk_HUDY23FY.SM)) this.#acknowledge();
+    if (element.is("a", import_chunk_HUDY23FY.SM)) {
       this.#isProbing = false;
       if (Number(element.attrs.h) < this.#counts.sent) this.after(1e3, () => this.probe());
       else this.#transmittingUntil = 0;
@@ -4833,7 +4949,7 @@ var Connection = class {
     this.received.emit(element);
   }
   #acknowledge() {
-    this.send((0, import_chunk_LGJ4LO25.export_xml)("a", { xmlns: import_chunk_RJOSATGT.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_J6IU6K4O.export_xml)("a", { xmlns: import_chunk_HUDY23FY.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -4841,7 +4957,7 @@ var Connection = class {
   #watch() {
     this.#cancelWatchdog();
     const timeoutMs = SILENCE_MS + this.#transmittingMs();
-    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_RJOSATGT.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
+    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_HUDY23FY.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
   }
 };
 function parseFrame(frame) {
@@ -4850,9 +4966,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_LGJ4LO25.parse)(plain) ?? (0, import_chunk_LGJ4LO25.export_xml)("message");
+    return (0, import_chunk_J6IU6K4O.parse)(plain) ?? (0, import_chunk_J6IU6K4O.export_xml)("message");
   } catch {
-    return (0, import_chunk_LGJ4LO25.export_xml)("message");
+    return (0, import_chunk_J6IU6K4O.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -4881,37 +4997,37 @@ var Login = class {
   async bind(connection, tab) {
     const offer = (await connection.next((element) => element.is("features"))).getChild(
       "authentication",
-      import_chunk_RJOSATGT.SASL
+      import_chunk_HUDY23FY.SASL
     );
     if (!offer)
-      throw new import_chunk_RJOSATGT.ChatError(
+      throw new import_chunk_HUDY23FY.ChatError(
         "unsupported",
         "The server does not offer SASL2. Turn on login.sasl2."
       );
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
-    const enable = [import_chunk_RJOSATGT.CARBONS, import_chunk_RJOSATGT.SM].map((xmlns) => (0, import_chunk_LGJ4LO25.export_xml)("enable", { xmlns }));
-    const bind = (0, import_chunk_LGJ4LO25.export_xml)("bind", { xmlns: import_chunk_RJOSATGT.BIND }, (0, import_chunk_LGJ4LO25.export_xml)("tag", {}, tag), enable);
-    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_RJOSATGT.FAST));
+    const enable = [import_chunk_HUDY23FY.CARBONS, import_chunk_HUDY23FY.SM].map((xmlns) => (0, import_chunk_J6IU6K4O.export_xml)("enable", { xmlns }));
+    const bind = (0, import_chunk_J6IU6K4O.export_xml)("bind", { xmlns: import_chunk_HUDY23FY.BIND }, (0, import_chunk_J6IU6K4O.export_xml)("tag", {}, tag), enable);
+    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_HUDY23FY.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
     });
     let success = typeof this.#password === "string" ? void 0 : await this.#withTokens(connection, bind);
     success ??= await this.#withPassword(connection, bind, offersTokens);
-    const token = success.getChild("token", import_chunk_RJOSATGT.FAST)?.attrs.token;
+    const token = success.getChild("token", import_chunk_HUDY23FY.FAST)?.attrs.token;
     if (token) {
       await this.#changeTokens((tokens) => [token, ...tokens].slice(0, TOKENS_KEPT));
       if (typeof this.#password === "string" && this.#unanswered === 0)
         this.#password = void 0;
     }
-    const bound = success.getChild("bound", import_chunk_RJOSATGT.BIND);
+    const bound = success.getChild("bound", import_chunk_HUDY23FY.BIND);
     if (!bound)
-      throw new import_chunk_RJOSATGT.ChatError(
+      throw new import_chunk_HUDY23FY.ChatError(
         "resource-constraint",
         "The server cannot start a session now.",
         true
       );
-    if (!bound.getChild("enabled", import_chunk_RJOSATGT.SM))
-      throw new import_chunk_RJOSATGT.ChatError("unsupported", "The server has no stream management.");
+    if (!bound.getChild("enabled", import_chunk_HUDY23FY.SM))
+      throw new import_chunk_HUDY23FY.ChatError("unsupported", "The server has no stream management.");
     connection.stanzaBytesMax = Number((await features).getChild("limits")?.getChildText("max-bytes")) || Infinity;
     connection.fullAddress = success.getChildText("authorization-identifier") ?? connection.account;
   }
@@ -4929,9 +5045,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens[0];
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.hmac)(import_chunk_LGJ4LO25.sha256, (0, import_chunk_LGJ4LO25.utf8)(token), (0, import_chunk_LGJ4LO25.utf8)(side)));
-      const response = `${(0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.utf8)((0, import_chunk_LGJ4LO25.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_LGJ4LO25.export_xml)("fast", { xmlns: import_chunk_RJOSATGT.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_J6IU6K4O.binary)((0, import_chunk_J6IU6K4O.hmac)(import_chunk_J6IU6K4O.sha256, (0, import_chunk_J6IU6K4O.utf8)(token), (0, import_chunk_J6IU6K4O.utf8)(side)));
+      const response = `${(0, import_chunk_J6IU6K4O.binary)((0, import_chunk_J6IU6K4O.utf8)((0, import_chunk_J6IU6K4O.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_J6IU6K4O.export_xml)("fast", { xmlns: import_chunk_HUDY23FY.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -4939,9 +5055,9 @@ var Login = class {
       if (answer.is("success")) {
         if (atob(answer.getChildText("additional-data") ?? "") === proofOf("Responder"))
           return answer;
-        throw (0, import_chunk_RJOSATGT.offline)("The server does not know the device token that it has accepted.");
+        throw (0, import_chunk_HUDY23FY.offline)("The server does not know the device token that it has accepted.");
       }
-      const error = (0, import_chunk_RJOSATGT.errorOf)(answer);
+      const error = (0, import_chunk_HUDY23FY.errorOf)(answer);
       if (!REFUSED_TOKEN.includes(error.code)) throw error;
       await this.#changeTokens((tokens) => tokens.filter((other) => other !== token));
     }
@@ -4954,11 +5070,11 @@ var Login = class {
   async #withPassword(connection, bind, offersTokens) {
     const source = this.#password;
     if (source === void 0)
-      throw new import_chunk_RJOSATGT.ChatError("credentials-expired", "This device is not logged in.");
+      throw new import_chunk_HUDY23FY.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_LGJ4LO25.binary)((0, import_chunk_LGJ4LO25.utf8)(`\0${(0, import_chunk_LGJ4LO25.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_J6IU6K4O.binary)((0, import_chunk_J6IU6K4O.utf8)(`\0${(0, import_chunk_J6IU6K4O.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_LGJ4LO25.export_xml)("request-token", { xmlns: import_chunk_RJOSATGT.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_J6IU6K4O.export_xml)("request-token", { xmlns: import_chunk_HUDY23FY.FAST, mechanism: TOKEN_MECHANISM });
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
       bind,
@@ -4970,7 +5086,7 @@ var Login = class {
     });
     this.#unanswered--;
     if (answer.is("success")) return answer;
-    const error = (0, import_chunk_RJOSATGT.errorOf)(answer);
+    const error = (0, import_chunk_HUDY23FY.errorOf)(answer);
     if (error.code === "credentials-expired" && typeof source !== "string")
       error.isTemporary = true;
     throw error;
@@ -4983,17 +5099,17 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_LGJ4LO25.export_xml)(
+    const agent = (0, import_chunk_J6IU6K4O.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_LGJ4LO25.export_xml)("software", {}, software),
-      (0, import_chunk_LGJ4LO25.export_xml)("device", {}, name)
+      (0, import_chunk_J6IU6K4O.export_xml)("software", {}, software),
+      (0, import_chunk_J6IU6K4O.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_LGJ4LO25.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_J6IU6K4O.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_LGJ4LO25.export_xml)("authenticate", { xmlns: import_chunk_RJOSATGT.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_J6IU6K4O.export_xml)("authenticate", { xmlns: import_chunk_HUDY23FY.SASL, mechanism }, initial, agent, requests)
     );
-    return connection.next((element) => element.getNS() === import_chunk_RJOSATGT.SASL);
+    return connection.next((element) => element.getNS() === import_chunk_HUDY23FY.SASL);
   }
   /** @param {(tokens: string[]) => string[]} change */
   #changeTokens(change) {
@@ -5016,7 +5132,7 @@ function memoryStore() {
 var CONNECTION_WAIT_MS = 15e3;
 var STABLE_MS = 5e3;
 var Session = class {
-  status = new import_chunk_LGJ4LO25.Value(
+  status = new import_chunk_J6IU6K4O.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -5030,9 +5146,9 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_LGJ4LO25.Signal();
+  online = new import_chunk_J6IU6K4O.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_LGJ4LO25.Signal();
+  stanzas = new import_chunk_J6IU6K4O.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** @type {import('./cipher.js').Cipher | undefined} */
@@ -5059,13 +5175,13 @@ var Session = class {
     this.#login = new Login(options, this.storage);
     this.opened = this.storage.open(options.token);
     this.prepared = this.opened.then(() => this.prepare());
-    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_RJOSATGT.reasonOf)(error) }));
+    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_HUDY23FY.reasonOf)(error) }));
     this.storage.device.subscribe(
       (device) => device || this.isStopped || this.stop({ state: "logged-out" })
     );
   }
   assertRunning() {
-    if (this.isStopped) throw new import_chunk_RJOSATGT.ChatError("closed", "The client is closed or logged out.");
+    if (this.isStopped) throw new import_chunk_HUDY23FY.ChatError("closed", "The client is closed or logged out.");
   }
   /** Whether the server has sent a stanza on behalf of the user's account. @param {Element} stanza */
   isFromAccount(stanza) {
@@ -5087,7 +5203,7 @@ var Session = class {
       });
     }
     this.assertRunning();
-    if (!this.connection) throw (0, import_chunk_RJOSATGT.offline)();
+    if (!this.connection) throw (0, import_chunk_HUDY23FY.offline)();
     return this.connection;
   }
   /** @param {'get' | 'set'} type @param {Element} payload @param {string} [to] */
@@ -5096,11 +5212,11 @@ var Session = class {
   }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_LGJ4LO25.export_xml)(
+      (0, import_chunk_J6IU6K4O.export_xml)(
         "presence",
         {},
-        (0, import_chunk_LGJ4LO25.capabilities)(this.cipher?.features),
-        this.show && (0, import_chunk_LGJ4LO25.export_xml)("show", {}, this.show)
+        (0, import_chunk_J6IU6K4O.capabilities)(this.cipher?.features),
+        this.show && (0, import_chunk_J6IU6K4O.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -5137,7 +5253,7 @@ var Session = class {
       )
     );
     await saving;
-    await this.opened.then(() => this.#settleStore()).catch(import_chunk_RJOSATGT.logUnexpected);
+    await this.opened.then(() => this.#settleStore()).catch(import_chunk_HUDY23FY.logUnexpected);
     this.storage.close();
   }
   async #settleStore() {
@@ -5165,12 +5281,12 @@ var Session = class {
       this.connection = void 0;
       if (this.isStopped) return;
       connection.drop();
-      if ((0, import_chunk_RJOSATGT.isPermanent)(error) && !connection.fullAddress)
-        return this.stop({ state: "logged-out", error: (0, import_chunk_RJOSATGT.reasonOf)(error) });
+      if ((0, import_chunk_HUDY23FY.isPermanent)(error) && !connection.fullAddress)
+        return this.stop({ state: "logged-out", error: (0, import_chunk_HUDY23FY.reasonOf)(error) });
       await new Promise((resolve) => {
-        const timer = setTimeout(resolve, connection.isInDoubt ? 0 : (0, import_chunk_RJOSATGT.backoff)(failures));
+        const timer = setTimeout(resolve, connection.isInDoubt ? 0 : (0, import_chunk_HUDY23FY.backoff)(failures));
         this.#endPause = () => resolve(clearTimeout(timer));
-        this.status.set({ state: "offline", error: (0, import_chunk_RJOSATGT.reasonOf)(error) });
+        this.status.set({ state: "offline", error: (0, import_chunk_HUDY23FY.reasonOf)(error) });
       });
     }
   }
@@ -5178,7 +5294,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_LGJ4LO25.findServices)(connection);
+    const services = await (0, import_chunk_J6IU6K4O.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -5190,7 +5306,7 @@ var Session = class {
     const held = [];
     connection.received.on((element) => {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
-      if (isRequest) connection.send((0, import_chunk_LGJ4LO25.answerTo)(element, this.account, this.cipher?.features));
+      if (isRequest) connection.send((0, import_chunk_J6IU6K4O.answerTo)(element, this.account, this.cipher?.features));
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -5199,17 +5315,17 @@ var Session = class {
       await this.#login.bind(connection, this.storage.tab);
       this.services ??= this.storage.device.get()?.services;
       const discovery = this.#discover(connection);
-      if (this.services) discovery.catch(import_chunk_RJOSATGT.logUnexpected);
+      if (this.services) discovery.catch(import_chunk_HUDY23FY.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_LGJ4LO25.export_xml)(
+      const ownCarbons = (0, import_chunk_J6IU6K4O.export_xml)(
         "enable",
-        { xmlns: import_chunk_RJOSATGT.CARBONS },
-        (0, import_chunk_LGJ4LO25.export_xml)("own", { xmlns: import_chunk_RJOSATGT.EIDER_CARBONS })
+        { xmlns: import_chunk_HUDY23FY.CARBONS },
+        (0, import_chunk_J6IU6K4O.export_xml)("own", { xmlns: import_chunk_HUDY23FY.EIDER_CARBONS })
       );
       const preparations = [
-        connection.request("set", ownCarbons).catch(import_chunk_RJOSATGT.ignoreRefusal),
-        connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("skip-replay", { xmlns: import_chunk_RJOSATGT.EIDER_MUCSUB })).catch(import_chunk_RJOSATGT.ignoreRefusal),
-        connection.request("set", (0, import_chunk_LGJ4LO25.export_xml)("skip-fetch", { xmlns: import_chunk_RJOSATGT.EIDER_OFFLINE })).catch(import_chunk_RJOSATGT.ignoreRefusal),
+        connection.request("set", ownCarbons).catch(import_chunk_HUDY23FY.ignoreRefusal),
+        connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("skip-replay", { xmlns: import_chunk_HUDY23FY.EIDER_MUCSUB })).catch(import_chunk_HUDY23FY.ignoreRefusal),
+        connection.request("set", (0, import_chunk_J6IU6K4O.export_xml)("skip-fetch", { xmlns: import_chunk_HUDY23FY.EIDER_OFFLINE })).catch(import_chunk_HUDY23FY.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -5241,6 +5357,7 @@ function createChat(options) {
   const unlisted = new Unlisted({ ...base, markers });
   const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
   const { summaries, isCurrent } = new List(parts);
+  const search = new Search(parts);
   const push = pushActions(session);
   session.prepare = async () => {
     const extension = (
@@ -5249,11 +5366,14 @@ function createChat(options) {
     );
     session.cipher = await extension?.attach(parts, {
       Archive,
-      ChatError: import_chunk_RJOSATGT.ChatError,
-      Job: import_chunk_RJOSATGT.Job,
-      expectReturn: import_chunk_RJOSATGT.expectReturn,
-      ignoreRefusal: import_chunk_RJOSATGT.ignoreRefusal,
-      logUnexpected: import_chunk_RJOSATGT.logUnexpected
+      ChatError: import_chunk_HUDY23FY.ChatError,
+      Job: import_chunk_HUDY23FY.Job,
+      expectReturn: import_chunk_HUDY23FY.expectReturn,
+      ignoreRefusal: import_chunk_HUDY23FY.ignoreRefusal,
+      logUnexpected: import_chunk_HUDY23FY.logUnexpected,
+      skipFailure: import_chunk_HUDY23FY.skipFailure,
+      putFile,
+      deleteFiles
     });
   };
   const conversations = /* @__PURE__ */ new Map();
@@ -5262,11 +5382,11 @@ function createChat(options) {
     status: session.status,
     conversations: summaries,
     isListCurrent: isCurrent,
-    unread: (0, import_chunk_LGJ4LO25.derive)(
+    unread: (0, import_chunk_J6IU6K4O.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
-    unsent: (0, import_chunk_LGJ4LO25.derive)(
+    unsent: (0, import_chunk_J6IU6K4O.derive)(
       parts.outbox.entries,
       (entries) => entries.map(({ to, failure }) => ({
         conversation: to,
@@ -5277,7 +5397,7 @@ function createChat(options) {
       }))
     ),
     conversation(given) {
-      const address = (0, import_chunk_LGJ4LO25.normalise)(given);
+      const address = (0, import_chunk_J6IU6K4O.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, address);
       conversations.set(address, conversation);
       return conversation;
@@ -5286,18 +5406,18 @@ function createChat(options) {
     onRetraction: (listener) => feed.arrived.on(
       ({ record }) => record.kind === "retraction" && listener(record.conversation)
     ),
-    search: async (words, { conversation } = {}) => search(parts, words, conversation && (0, import_chunk_LGJ4LO25.normalise)(conversation)),
+    search: async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_J6IU6K4O.normalise)(conversation), onDevice),
     maxFileBytes: () => (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
     people: peopleActions(parts),
     groups: new GroupActions(parts),
     push,
     pubsub: new Pubsub(session),
     async ping() {
-      await session.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }));
+      await session.request("get", (0, import_chunk_J6IU6K4O.export_xml)("ping", { xmlns: import_chunk_HUDY23FY.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_LGJ4LO25.fromPlain)(payload), to && (0, import_chunk_LGJ4LO25.normalise)(to));
-      return result && (0, import_chunk_LGJ4LO25.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_J6IU6K4O.fromPlain)(payload), to && (0, import_chunk_J6IU6K4O.normalise)(to));
+      return result && (0, import_chunk_J6IU6K4O.toPlain)(result);
     },
     reconnect: () => session.reconnect(),
     close: () => session.stop({ state: "closed" }),
@@ -5313,7 +5433,7 @@ async function logOut(session, push) {
   await session.opened;
   await succeeds(session.prepared);
   const isReachable = ["connecting", "online"].includes(session.status.get().state);
-  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_RJOSATGT.ignoreRefusal));
+  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_HUDY23FY.ignoreRefusal));
   const isWithdrawn = !session.cipher || isReachable && await succeeds(session.cipher.withdraw());
   await session.disconnect();
   const isRevoked = await succeeds(session.revokeTokens());
@@ -5325,16 +5445,16 @@ async function logOut(session, push) {
 var PING_MS = 5e3;
 async function register(options) {
   const connection = new Connection(checkOptions(options));
-  const host = (0, import_chunk_LGJ4LO25.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_LGJ4LO25.export_xml)("query", { xmlns: import_chunk_RJOSATGT.REGISTER }, content), host);
+  const host = (0, import_chunk_J6IU6K4O.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_J6IU6K4O.export_xml)("query", { xmlns: import_chunk_HUDY23FY.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_LGJ4LO25.form)({
-        FORM_TYPE: import_chunk_RJOSATGT.REGISTER,
-        username: (0, import_chunk_LGJ4LO25.userOf)(connection.account),
+      (0, import_chunk_J6IU6K4O.form)({
+        FORM_TYPE: import_chunk_HUDY23FY.REGISTER,
+        username: (0, import_chunk_J6IU6K4O.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -5344,19 +5464,19 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_LGJ4LO25.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_J6IU6K4O.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
-    throw new import_chunk_RJOSATGT.ChatError(
+    throw new import_chunk_HUDY23FY.ChatError(
       "unsupported",
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_LGJ4LO25.export_xml)("ping", { xmlns: import_chunk_RJOSATGT.PING }), (0, import_chunk_LGJ4LO25.domainOf)(connection.account)).catch(import_chunk_RJOSATGT.logUnexpected);
+    connection.request("get", (0, import_chunk_J6IU6K4O.export_xml)("ping", { xmlns: import_chunk_HUDY23FY.PING }), (0, import_chunk_J6IU6K4O.domainOf)(connection.account)).catch(import_chunk_HUDY23FY.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_LGJ4LO25.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_J6IU6K4O.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };
@@ -5382,7 +5502,7 @@ function indexedDbStore(name = "eider-client") {
     lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
     async share(account, onChange) {
       if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-        throw new import_chunk_RJOSATGT.ChatError(
+        throw new import_chunk_HUDY23FY.ChatError(
           "unsupported",
           "indexedDbStore needs a browser, and a page from HTTPS or localhost."
         );

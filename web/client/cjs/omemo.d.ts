@@ -1,6 +1,6 @@
 // The API of `eider-client/omemo`. The modules in omemo/ are type-checked against this file.
 
-import type { Encryption, Live } from './api.js';
+import type { Encryption, Live, Reason } from './api.js';
 
 /** The value for the option `encryption` of one `createChat` call. It needs WebAssembly, `crypto.subtle` and a lasting store. */
 export function omemo(options?: OmemoOptions): Omemo;
@@ -17,6 +17,10 @@ export interface Omemo extends Encryption {
     readonly conversations: Live<readonly EncryptedConversation[]>;
     /** The newest 100 that are not dismissed, the oldest first. A person's first devices cause none. */
     readonly notices: Live<readonly DeviceNotice[]>;
+    /** Why this device cannot encrypt. Messages to encrypted conversations then fail, and everything else works. */
+    readonly problem: Live<Reason | undefined>;
+    /** The last history that another of the user's devices has sent since the start. */
+    readonly incomingHistory: Live<HistoryTransfer | undefined>;
 
     /**
      * The user's choice for new messages on this device. Queued ones remain encrypted. The next encrypted message from another
@@ -28,6 +32,8 @@ export interface Omemo extends Encryption {
      * with `missing-keys`. It rejects with `cannot-encrypt` for a group that is public or hides its members' addresses.
      */
     withoutKeys(conversation: string): Promise<string[]>;
+    /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
+    missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
     /** The user's consent to send to a group although these people have no keys. It replaces the previous one. */
     leaveOut(group: string, people: readonly string[]): Promise<void>;
 
@@ -43,10 +49,31 @@ export interface Omemo extends Encryption {
     dismiss(person: string): Promise<void>;
 
     /**
+     * Sends the keys of all messages that this device can read to another device of the user that `takesHistory`. It rejects
+     * with `invalid` unless that is `verified`, which the user may choose only after comparing the fingerprint.
+     */
+    sendHistory(device: Pick<Device, 'id' | 'fingerprint'>): Promise<void>;
+    /** The same keys as a file, which is not encrypted. With the user's archive, it yields her messages. */
+    exportHistory(): Promise<Blob>;
+    /** Returns the number of new keys. It rejects with `invalid` for a damaged file, or for that of another account. */
+    importHistory(file: Blob): Promise<number>;
+
+    /**
      * Downloads and decrypts a file of up to 200 MB whose `url` starts with `aesgcm:`. The type is a picture, sound or video
      * type that is safe to show, or `application/octet-stream`. It rejects with `download-failed`.
      */
-    download(url: string, options?: { signal?: AbortSignal }): Promise<Blob>;
+    download(url: string, options?: DownloadOptions): Promise<Blob>;
+}
+
+export interface DownloadOptions {
+    signal?: AbortSignal;
+    /** In bytes. The total is missing if the server does not state it. */
+    onProgress?(received: number, total?: number): void;
+}
+
+export interface HistoryTransfer {
+    /** With `received`, open timelines and the list have been told to show the messages. */
+    state: 'receiving' | 'received' | 'failed';
 }
 
 export interface EncryptedConversation {
@@ -64,6 +91,12 @@ export interface Device {
     fingerprint: string;
     trust: Trust;
     isThisDevice: boolean;
+    /** Only for the user's own devices: the option `device`, or the name of an app that has written in a direct chat. */
+    name?: string;
+    /** Only for the user's own devices, in milliseconds since 1970. For an app, it is the last sign of life that is known. */
+    lastUsed?: number;
+    /** Whether it is another device of the user that understands `sendHistory`. */
+    takesHistory?: boolean;
 }
 
 export interface DeviceNotice {

@@ -21,12 +21,12 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_LGJ4LO25 = require("./chunk-LGJ4LO25.js");
-var import_chunk_RJOSATGT = require("./chunk-RJOSATGT.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_LGJ4LO25.binary)(bytes));
+var import_chunk_J6IU6K4O = require("./chunk-J6IU6K4O.js");
+var import_chunk_HUDY23FY = require("./chunk-HUDY23FY.js");
+var toBase64 = (bytes) => btoa((0, import_chunk_J6IU6K4O.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_LGJ4LO25.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_J6IU6K4O.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -60,27 +60,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_LGJ4LO25.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_J6IU6K4O.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_LGJ4LO25.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_J6IU6K4O.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_LGJ4LO25.export_xml)("header", { sid: device }, written, (0, import_chunk_LGJ4LO25.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_LGJ4LO25.export_xml)(
+  const header = (0, import_chunk_J6IU6K4O.export_xml)("header", { sid: device }, written, (0, import_chunk_J6IU6K4O.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_J6IU6K4O.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_LGJ4LO25.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_J6IU6K4O.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_LGJ4LO25.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_J6IU6K4O.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_LGJ4LO25.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_J6IU6K4O.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -90,10 +90,11 @@ async function gcm(action, key, iv, input) {
   const imported = await crypto.subtle.importKey("raw", key, "AES-GCM", false, [action]);
   return new Uint8Array(await crypto.subtle[action]({ name: "AES-GCM", iv }, imported, input));
 }
+var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTES) });
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_LGJ4LO25.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_J6IU6K4O.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -106,7 +107,7 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_LGJ4LO25.fromUtf8, () => void 0);
+  ).then(import_chunk_J6IU6K4O.fromUtf8, () => void 0);
 }
 var CONVERSATIONS_MAX = 5e3;
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -139,25 +140,26 @@ var Conversations = class {
   async isEncryptedByNow(connection, address) {
     const { tools, groups, vault, isOff } = this.#base;
     if (isOff) return false;
-    await vault.conversations.load();
+    await vault.conversations.load().catch(tools.logUnexpected);
     if (this.isEncrypted(address) || this.#searched.get(address) === connection)
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_LGJ4LO25.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    if ((0, import_chunk_J6IU6K4O.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const page = await new tools.Archive(connection, groups, address).rawPage({ before: "" }).catch(tools.ignoreRefusal);
+    const includesOwn = !this.get(address);
     for (const { record, stanza } of page?.rows ?? []) {
-      if (record && stanza) await this.note(record, stanza);
+      if (record && stanza) await this.note(record, stanza, { includesOwn });
     }
     this.#searched.set(address, connection);
     return this.isEncrypted(address);
   }
-  /** @param {MessageRecord} record @param {Element} stanza */
-  async note({ conversation, kind, time }, stanza) {
+  /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
+  async note({ conversation, kind, time }, stanza, { includesOwn } = {}) {
     const { groups, vault, isOff } = this.#base;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice || (0, import_chunk_LGJ4LO25.resourceOf)(conversation))
+    if (isOff || kind !== "message" || !encrypted?.getChild("payload") || isFromThisDevice && !includesOwn || (0, import_chunk_J6IU6K4O.resourceOf)(conversation))
       return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
@@ -168,18 +170,17 @@ var Conversations = class {
   }
   /** @param {string} address @param {(known: StoredConversation) => Partial<StoredConversation>} changes */
   async change(address, changes) {
-    const { session, vault } = this.#base;
-    session.assertRunning();
-    await vault.conversations.update((all) => {
+    const { vault } = this.#base;
+    function apply(all) {
       const known = all.find((one) => one.address === address) ?? {
         address,
         isEncrypted: false,
         leftOut: []
       };
-      return [...all.filter((one) => one !== known), { ...known, ...changes(known) }].slice(
-        -CONVERSATIONS_MAX
-      );
-    });
+      const others = all.filter((one) => one !== known);
+      return [...others, { ...known, ...changes(known) }].slice(-CONVERSATIONS_MAX);
+    }
+    await vault.unlessCleared(() => vault.conversations.update(apply));
   }
   /** @param {Group} group */
   #describe(group) {
@@ -271,15 +272,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_LGJ4LO25.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_J6IU6K4O.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_LGJ4LO25.export_xml)(
+  return (0, import_chunk_J6IU6K4O.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_LGJ4LO25.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_LGJ4LO25.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_LGJ4LO25.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_LGJ4LO25.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_J6IU6K4O.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_J6IU6K4O.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_J6IU6K4O.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_J6IU6K4O.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -301,21 +302,32 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_LGJ4LO25.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_LGJ4LO25.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_J6IU6K4O.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_J6IU6K4O.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
     return this.#publish(connection, bundleNode(id), writeBundle(bundle));
   }
+  /**
+   * The list changes last, because its event makes a device that is in use publish both again.
+   * @param {Connection} connection
+   * @param {number[]} ids
+   */
+  async removeDevices(connection, ids) {
+    for (const id of ids) await this.deleteBundle(connection, id);
+    const listed = await this.devices(connection, connection.account);
+    const others = listed.filter((id) => !ids.includes(id));
+    if (others.length < listed.length) await this.setDevices(connection, others);
+  }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", asOwner((0, import_chunk_LGJ4LO25.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", asOwner((0, import_chunk_J6IU6K4O.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_LGJ4LO25.pubsub)((0, import_chunk_LGJ4LO25.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -326,21 +338,166 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const open = (type) => (0, import_chunk_LGJ4LO25.form)({ FORM_TYPE: `${import_chunk_RJOSATGT.PUBSUB}#${type}`, "pubsub#access_model": "open" });
-    const publication = (0, import_chunk_LGJ4LO25.export_xml)("publish", { node }, (0, import_chunk_LGJ4LO25.export_xml)("item", { id: "current" }, payload));
-    const request = (0, import_chunk_LGJ4LO25.pubsub)(publication, (0, import_chunk_LGJ4LO25.export_xml)("publish-options", {}, open("publish-options")));
+    const open = (type) => (0, import_chunk_J6IU6K4O.form)({ FORM_TYPE: `${import_chunk_HUDY23FY.PUBSUB}#${type}`, "pubsub#access_model": "open" });
+    const publication = (0, import_chunk_J6IU6K4O.export_xml)("publish", { node }, (0, import_chunk_J6IU6K4O.export_xml)("item", { id: "current" }, payload));
+    const request = (0, import_chunk_J6IU6K4O.pubsub)(publication, (0, import_chunk_J6IU6K4O.export_xml)("publish-options", {}, open("publish-options")));
     await connection.request("set", request).catch(async (error) => {
       if (error.code !== "conflict") throw error;
       await connection.request(
         "set",
-        asOwner((0, import_chunk_LGJ4LO25.export_xml)("configure", { node }, open("node_config")))
+        asOwner((0, import_chunk_J6IU6K4O.export_xml)("configure", { node }, open("node_config")))
       );
       await connection.request("set", request);
     });
   }
 };
-var asOwner = (action) => (0, import_chunk_LGJ4LO25.export_xml)("pubsub", { xmlns: `${import_chunk_RJOSATGT.PUBSUB}#owner` }, action);
+var asOwner = (action) => (0, import_chunk_J6IU6K4O.export_xml)("pubsub", { xmlns: `${import_chunk_HUDY23FY.PUBSUB}#owner` }, action);
+var AFFILIATIONS = ["owner", "admin", "member"];
+async function audienceOf({ groups, tools }, connection, address) {
+  const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
+  if ((0, import_chunk_J6IU6K4O.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  const group = groups.find(address);
+  if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
+  await group.ready(connection);
+  if (!canEncrypt(group))
+    throw refusal("Only a private group that shows its members' addresses can be encrypted.");
+  const lists = AFFILIATIONS.map(
+    (affiliation) => connection.request("get", (0, import_chunk_J6IU6K4O.adminQuery)({ affiliation }), address)
+  );
+  const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
+  if (!results) throw refusal("The group does not show its members to this user.");
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_J6IU6K4O.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  return [.../* @__PURE__ */ new Set([connection.account, ...members])];
+}
+var PAGE_ROWS = 250;
+var OVERLAP_MS = 6e4;
+var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
+var CatchUp = class {
+  /** No archive has a message left. @type {Signal<void>} */
+  completed = new import_chunk_J6IU6K4O.Signal();
+  #base;
+  #handle;
+  /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
+  #run;
+  /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
+  constructor(base, handle) {
+    const { session, tools, vault } = base;
+    this.#base = base;
+    this.#handle = handle;
+    const job = new tools.Job(session, async (connection) => {
+      const error = await this.attempted(connection);
+      if (!error) return;
+      this.#run = void 0;
+      throw error;
+    });
+    for (const on of [session.online.on, vault.conversations.subscribe])
+      on(() => job.schedule());
+  }
+  /**
+   * Resolves when each archive has been read on this connection, or with the error of one that is down.
+   * @param {Connection} connection
+   */
+  attempted(connection) {
+    const { vault, groups } = this.#base;
+    const addresses = vault.conversations.get().flatMap(({ address }) => groups.find(address) ? address : []);
+    const key = addresses.sort().join(" ");
+    if (this.#run?.connection !== connection || this.#run.groups !== key) {
+      const earlier = this.#run?.done.catch(() => {
+      });
+      const done = Promise.resolve(earlier).then(() => this.#readAll(connection, addresses));
+      done.catch(() => this.#run?.done === done && (this.#run = void 0));
+      this.#run = { connection, groups: key, done };
+    }
+    return this.#run.done;
+  }
+  /** @param {Connection} connection @param {string[]} addresses */
+  async #readAll(connection, addresses) {
+    const { vault, groups, tools, session, picomemo } = this.#base;
+    const keys = await vault.keys.load().catch(() => null);
+    if (!keys || !picomemo.isLoaded) return void 0;
+    const positions = new Map(await vault.positions.load().catch(() => []));
+    const cursors = [void 0, ...addresses].map((address) => {
+      const name = address ?? session.account;
+      const time = positions.get(name) ?? keys.createdAt;
+      const archive = new tools.Archive(connection, groups, address);
+      return { name, archive, time, since: time - OVERLAP_MS, rows: [], isComplete: false };
+    });
+    for (; ; ) {
+      await Promise.all(cursors.map((cursor2) => this.#fill(connection, cursor2)));
+      if (connection.error) throw connection.error;
+      const waiting = cursors.filter(({ rows }) => rows.length > 0);
+      if (waiting.length === 0) break;
+      const cursor = waiting.reduce(
+        (oldest, other) => nextTime(other) < nextTime(oldest) ? other : oldest
+      );
+      const time = Math.min(nextTime(cursor), session.clock.now());
+      await this.#handle(
+        /** @type {RawRow} */
+        cursor.rows.shift()
+      ).catch((error2) => {
+        if (error2 instanceof tools.ChatError) throw error2;
+        tools.logUnexpected(error2);
+        cursor.hasFault = true;
+      });
+      cursor.time = Math.max(cursor.time, time);
+      const hasMoved = !cursor.hasFault && cursor.time !== positions.get(cursor.name);
+      if (cursor.rows.length === 0 && hasMoved)
+        await this.#save(cursor).catch(tools.skipFailure(connection));
+    }
+    const error = cursors.find((cursor) => cursor.error)?.error;
+    if (!error && !cursors.some(({ hasFault }) => hasFault)) this.completed.emit();
+    return error;
+  }
+  /** A silent server must not hold up the other archives. @param {Connection} connection @param {string} address */
+  async #assertReachable(connection, address) {
+    const { groups, remoteServers, tools } = this.#base;
+    if (groups.find(address)?.isLocal !== false) return;
+    const ping = connection.request("get", (0, import_chunk_J6IU6K4O.export_xml)("ping", { xmlns: import_chunk_HUDY23FY.PING }), address).catch(tools.ignoreRefusal);
+    if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
+      throw new tools.ChatError(
+        "remote-server-timeout",
+        "The group's server does not answer.",
+        true
+      );
+  }
+  /** @param {Connection} connection @param {Cursor} cursor */
+  async #fill(connection, cursor) {
+    const { archive, since, after, rows, isComplete } = cursor;
+    if (rows.length > 0 || isComplete) return;
+    try {
+      if (!after) await this.#assertReachable(connection, cursor.name);
+      const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
+      cursor.after = page?.rows.at(-1)?.id;
+      cursor.rows = page?.rows ?? [];
+      cursor.isComplete = !page || page.isComplete || cursor.after === after;
+    } catch (error) {
+      Object.assign(cursor, { error, isComplete: true });
+    }
+  }
+  /** @param {Cursor} cursor */
+  #save({ name, time }) {
+    const { vault } = this.#base;
+    return vault.locked(
+      () => vault.positions.update((all) => [...new Map(all).set(name, time)])
+    );
+  }
+};
+var CLAIMS_PER_PRE_KEY = 20;
+var rivalOf = ({ usedPreKeys }, { baseKey, person }) => usedPreKeys.flatMap(({ claims = [] }) => claims).find((one) => one.baseKey === baseKey && one.person !== person);
+function withClaim(claims = [], claim) {
+  if (claims.some(({ baseKey, person }) => baseKey === claim.baseKey && person === claim.person))
+    return claims;
+  return [...claims.filter(({ baseKey }) => baseKey !== claim.baseKey), claim].slice(
+    0,
+    CLAIMS_PER_PRE_KEY
+  );
+}
 var KEY_BYTES2 = 32;
+var DETAILS_BYTES = 256;
+var DETAILS = (
+  /** @type {const} */
+  ["name", ...import_chunk_J6IU6K4O.NUMBERS]
+);
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
 var TYPES = new Map([
@@ -366,7 +523,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_LGJ4LO25.fileOf)(void 0, link);
+  const file = (0, import_chunk_J6IU6K4O.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -375,6 +532,28 @@ function splitLink(body) {
   if (lines.at(-1)?.startsWith("data:image/")) lines.pop();
   const link = lines.pop() ?? "";
   return LINK.test(link) ? { text: lines.join("\n"), file: describe(link) } : { text: body };
+}
+async function writeDetails(link, file) {
+  const key = LINK.exec(link)?.[2];
+  if (!key) return void 0;
+  const json = (0, import_chunk_J6IU6K4O.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_J6IU6K4O.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const iv = randomBytes(IV_BYTES);
+  const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
+  return (0, import_chunk_J6IU6K4O.export_xml)("file-details", { xmlns: import_chunk_HUDY23FY.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+}
+async function withDetails(file, stanza) {
+  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_HUDY23FY.EIDER_CLIENT));
+  if (bytes.length === 0) return file;
+  try {
+    const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
+    const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
+    const details = JSON.parse((0, import_chunk_J6IU6K4O.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_J6IU6K4O.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_J6IU6K4O.fileOf)((0, import_chunk_J6IU6K4O.export_xml)("file", {}, fields), file.url) };
+  } catch {
+    return file;
+  }
 }
 async function encryptFile(file, name = "") {
   const iv = randomBytes(IV_BYTES);
@@ -389,9 +568,9 @@ function decryptFile(link, encrypted) {
   const [, iv = "", key = ""] = LINK.exec(link) ?? [];
   return gcm("decrypt", fromHex(key), fromHex(iv), encrypted);
 }
-async function download(link, { rewrite, signal }) {
+async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_LGJ4LO25.webUrlOf)(link);
+  const url = (0, import_chunk_J6IU6K4O.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -399,10 +578,12 @@ async function download(link, { rewrite, signal }) {
   });
   if (!response.ok || !response.body)
     throw new Error(`The server has answered with status ${response.status}.`);
+  const total = Number(response.headers.get("content-length")) || void 0;
   const reader = response.body.getReader();
   const chunks = [];
   for (let size = 0, chunk; chunk = (await reader.read()).value; chunks.push(chunk)) {
     size += chunk.length;
+    onProgress?.(size, total);
     if (size <= BYTES_MAX) continue;
     await reader.cancel();
     throw new Error("The file is too large.");
@@ -416,6 +597,939 @@ async function download(link, { rewrite, signal }) {
   );
   return new Blob([bytes], { type: describe(link).type ?? "application/octet-stream" });
 }
+var SKIPPED_MAX = 2e3;
+var SESSIONS_MAX = 10;
+var SPARE_MAX = 5;
+var UNCONFIRMED_MS = 7 * 864e5;
+function startSession(picomemo, { store }, bundle, time) {
+  const state = picomemo.initiate(
+    store,
+    bundle,
+    bundle.preKeys[randomBelow(bundle.preKeys.length)]
+  );
+  return state ? {
+    identity: toBase64(bundle.identity),
+    state,
+    startedAt: time,
+    time,
+    skipped: [],
+    spare: []
+  } : void 0;
+}
+function withSession(others, session) {
+  return [session, ...others.slice(0, SESSIONS_MAX - 1)].sort(
+    (one, other) => other.time - one.time
+  );
+}
+function addSession(device, session) {
+  device.sessions = withSession(device.sessions, {
+    ...session,
+    time: Math.max(session.time, device.sessions[0]?.time ?? 0)
+  });
+}
+function sendingSession({ restoredAt = 0 }, { identity, sessions }, now) {
+  const session = sessions.find((one) => one.identity === identity);
+  if (!session || session.hasSharedPreKey || (session.startedAt ?? 0) < restoredAt)
+    return void 0;
+  return session.unanswered !== void 0 || now - session.time < UNCONFIRMED_MS ? session : void 0;
+}
+function encryptFor(picomemo, keys, device, key, { started, now }) {
+  if (started && !sendingSession(keys, device, now)) addSession(device, started);
+  const current = (
+    /** @type {RatchetSession} */
+    device.sessions.find(({ identity }) => identity === device.identity)
+  );
+  return { device: device.id, ...encryptKey(picomemo, current, key) };
+}
+function encryptKey(picomemo, session, key) {
+  const { session: state, ...message } = picomemo.encrypt(session.state, key);
+  session.state = state;
+  session.unanswered &&= 0;
+  return message;
+}
+function decryptKey(picomemo, { store, usedPreKeys }, sessions, message, { time, skipsMax }) {
+  const preKey = usedPreKeys.find(({ id }) => id === message.exchange?.preKeyId);
+  let failure = "broken";
+  for (const before of candidates(sessions, message)) {
+    const skipped = new SkippedKeys(before, skipsMax);
+    const result = picomemo.decrypt({ store, preKey, session: before.state }, message, skipped);
+    if (result === "duplicate") return result;
+    if (result === "too-far") failure = result;
+    if (typeof result === "string") continue;
+    const session = {
+      ...before,
+      ...preKey && !before.state && { hasSharedPreKey: true },
+      ...!before.state && { startedAt: time },
+      ...skipped.remaining(message),
+      state: result.session,
+      time: Math.max(before.time, time),
+      unanswered: (before.unanswered ?? 0) + 1
+    };
+    const others = sessions.filter((one) => one !== before);
+    return { key: result.key, session, sessions: withSession(others, session) };
+  }
+  return failure;
+}
+function candidates(sessions, { exchange }) {
+  if (!exchange) return sessions;
+  const identity = toBase64(exchange.identity);
+  const baseKey = toBase64(exchange.baseKey);
+  const known = sessions.find(
+    (session) => session.baseKey === baseKey && session.identity === identity
+  );
+  return [known ?? { identity, baseKey, state: "", time: 0, skipped: [], spare: [] }];
+}
+var SkippedKeys = class {
+  #skipped;
+  #spare;
+  #limit;
+  /** @type {string[]} */
+  #added = [];
+  /** @param {RatchetSession} session @param {number} limit */
+  constructor({ skipped, spare }, limit) {
+    this.#skipped = new Map(skipped);
+    this.#spare = new Map(spare);
+    this.#limit = limit;
+  }
+  /** @param {string} ratchetKey */
+  hasChain(ratchetKey) {
+    return [...this.#skipped.keys(), ...this.#spare.keys()].some(
+      (name) => name.startsWith(ratchetKey)
+    );
+  }
+  /** @param {string} name */
+  take(name) {
+    const key = this.#skipped.get(name) ?? this.#spare.get(name);
+    this.#skipped.delete(name);
+    this.#spare.delete(name);
+    return key;
+  }
+  /** @param {string} name @param {string} key @param {number} count */
+  keep(name, key, count) {
+    if (this.#added.length + Math.max(count, 1) > this.#limit) return false;
+    this.#added.push(name);
+    this.#skipped.set(name, key);
+    return true;
+  }
+  /** @param {KeyMessage} message */
+  remaining({ ratchetKey }) {
+    const chain = toBase64(ratchetKey);
+    const last = this.#added.filter((name) => !name.startsWith(chain)).at(-1);
+    const key = last && this.take(last);
+    if (key) this.#spare.set(last, key);
+    return { skipped: [...this.#skipped], spare: [...this.#spare].slice(-SPARE_MAX) };
+  }
+};
+var DEVICES_MAX = 100;
+var fingerprintOf = (identity) => toHex(fromBase64(identity).subarray(1)).replace(/.{8}(?!$)/g, "$& ");
+var deviceOf = (person, id) => person.devices.find((device) => device.id === id);
+var mayReceive = ({ identity, published, choice }) => published === identity && choice !== "distrusted";
+function isTrusted(device, identity) {
+  if (!device) return true;
+  return identity === device.identity ? device.choice !== "distrusted" : Boolean(device.former?.includes(identity));
+}
+var untrustedIdentities = ({ devices }) => devices.flatMap(
+  (device) => [device.identity, ...device.sessions.map(({ identity }) => identity)].filter(
+    (identity) => !isTrusted(device, identity)
+  )
+);
+function meet(person, id, identity) {
+  const known = deviceOf(person, id);
+  if (known) {
+    if (identity === known.identity || identity === known.changed || known.former?.includes(identity))
+      return { device: known };
+    Object.assign(known, { changed: identity, published: void 0 });
+    return { device: known, change: { type: "changed-key", device: id } };
+  }
+  if (person.devices.length >= DEVICES_MAX) {
+    const unused = person.devices.find(
+      (one) => !one.choice && !one.changed && !person.listed?.includes(one.id)
+    );
+    if (!unused) return {};
+    person.devices = person.devices.filter((one) => one !== unused);
+  }
+  const isNews = person.initial ? !person.initial.includes(id) : person.devices.length > 0;
+  const device = { id, identity, sessions: [] };
+  person.devices.push(device);
+  return { device, change: isNews ? { type: "new-device", device: id } : void 0 };
+}
+function choose(device, fingerprint, choice) {
+  const identity = [device.identity, device.published, device.changed].find(
+    (one) => one && fingerprintOf(one) === fingerprint
+  );
+  if (!identity) return false;
+  if (identity !== device.identity) {
+    if (device.choice !== "distrusted")
+      device.former = [...device.former ?? [], device.identity];
+    Object.assign(device, { identity, changed: void 0 });
+  }
+  device.choice = choice;
+  return true;
+}
+function describeDevice({ id, identity, published, changed, choice = "trusted" }) {
+  const current = published ?? changed ?? identity;
+  return {
+    id,
+    fingerprint: fingerprintOf(current),
+    trust: current === identity ? choice : "changed",
+    isThisDevice: false
+  };
+}
+function limitSkippedKeys(person, active) {
+  let room = SKIPPED_MAX;
+  for (const session of /* @__PURE__ */ new Set([
+    active,
+    ...person.devices.flatMap((device) => device.sessions)
+  ])) {
+    session.skipped = session.skipped.slice(Math.max(0, session.skipped.length - room));
+    room -= session.skipped.length;
+  }
+}
+var SKIPS_BEFORE_CATCH_UP = 200;
+var UNANSWERED_MAX = 53;
+var RECENT_ROWS = 20;
+var CLOCK_ERROR_MS = 2e3;
+var APP_NAME = /^[a-z][a-z -]{2,30}(?=[./])/i;
+var QUOTATION = /^(>[^\n]*\n+)+$/;
+function describesText(element) {
+  if (element.is("fallback", import_chunk_HUDY23FY.FALLBACK)) return element.attrs.for === import_chunk_HUDY23FY.REPLY;
+  return [import_chunk_HUDY23FY.REPLY, import_chunk_HUDY23FY.CORRECT, import_chunk_HUDY23FY.STYLING, import_chunk_HUDY23FY.EIDER_CLIENT].includes(element.getNS() ?? "");
+}
+var Receiver = class {
+  /** @type {Signal<import('./empty-messages.js').Request>} */
+  needsEmptyMessage = new import_chunk_J6IU6K4O.Signal();
+  /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
+  leftOut = new import_chunk_J6IU6K4O.Signal();
+  catchUp;
+  #history;
+  #connectedAt = 0;
+  #base;
+  #people;
+  #own;
+  #conversations;
+  /** @param {import('./cipher.js').Base} base @param {import('./cipher.js').Shared} shared */
+  constructor(base, { people, own, conversations, history }) {
+    this.#history = history;
+    base.session.loaders.push(async () => void (this.#connectedAt = base.session.clock.now()));
+    this.#base = base;
+    this.#people = people;
+    this.#own = own;
+    this.#conversations = conversations;
+    this.catchUp = new CatchUp(base, async ({ record, stanza }) => {
+      if (!record?.sender || !stanza || !isEncrypted(record, stanza)) return;
+      await conversations.note(record, stanza);
+      const incoming = await this.#read(record, stanza, record.sender, "archive");
+      await this.#noteOutcome(incoming, stanza, await this.#findKey(incoming, SKIPPED_MAX));
+    });
+  }
+  /**
+   * It rejects only if a request fails. Any other fault makes just this message unreadable.
+   * @param {MessageRecord} record
+   * @param {Element} stanza
+   * @param {Source} source
+   */
+  decrypt(record, stanza, source) {
+    if (!isEncrypted(record, stanza)) return void 0;
+    const { tools } = this.#base;
+    return this.#decrypt(record, stanza, source).catch((error) => {
+      if (error instanceof tools.ChatError && error.isTemporary) throw error;
+      tools.logUnexpected(error);
+      if (record.kind !== "message") return record;
+      return {
+        ...record,
+        content: {
+          ...record.content,
+          encryption: { problem: (
+            /** @type {const} */
+            "failed"
+          ) }
+        }
+      };
+    });
+  }
+  /** @param {MessageRecord} record @param {Element} stanza @param {Source} source @returns {Promise<MessageRecord>} */
+  async #decrypt(record, stanza, source) {
+    const noted = this.#conversations.note(record, stanza);
+    if (source === "list" && record.isGroup) noted.catch(this.#base.tools.logUnexpected);
+    else await noted;
+    const sender = record.sender ?? await this.#findSender(record, source);
+    const incoming = await this.#read(record, stanza, sender ?? "", source);
+    const { envelope } = incoming;
+    let found = sender ? await this.#findKey(incoming, SKIPS_BEFORE_CATCH_UP) : void 0;
+    if (found === "too-far") found = await this.#findKeyLater(incoming, record, source);
+    if (sender) await this.#noteOutcome(incoming, stanza, found);
+    if (record.kind !== "message" || record.content.unsupported !== "encrypted") return record;
+    if (!envelope.payload) return { ...record, kind: "other" };
+    const { device } = envelope;
+    const text = typeof found === "object" ? await decryptText(fromBase64(found.key), envelope) : void 0;
+    if (typeof found !== "object" || text === void 0) {
+      const encryption = this.#explain(incoming, Boolean(found));
+      return { ...record, content: { ...record.content, encryption } };
+    }
+    return withText({ ...record, sender }, stanza, text, {
+      device,
+      ...!await this.#isTrusted(incoming, found) && { problem: "untrusted" }
+    });
+  }
+  /** Why a message is unreadable. @param {Incoming} incoming @param {boolean} hasKey @returns {Message['encryption']} */
+  #explain({ envelope: { device, keys }, time }, hasKey) {
+    if (hasKey || keys.length > 0 || !device) return { device, problem: "failed" };
+    const isEarlier = time < (this.#base.vault.keys.get()?.createdAt ?? Infinity);
+    return { device, problem: "not-for-this-device", ...isEarlier && { isEarlier } };
+  }
+  /** @param {Incoming} incoming @param {MessageKey} found */
+  async #isTrusted({ sender, envelope }, { identity, isUntrusted }) {
+    if (!identity) return true;
+    const device = deviceOf(await this.#people.get(sender), envelope.device);
+    const isVerified = device?.identity === identity && device.choice === "verified";
+    return isVerified || !isUntrusted && isTrusted(device, identity);
+  }
+  /** @param {Incoming} incoming @param {Element} stanza @param {MessageKey | 'too-far' | undefined} found */
+  async #noteOutcome(incoming, stanza, found) {
+    const { vault, session } = this.#base;
+    const { name, conversation, sender, time, envelope } = incoming;
+    const keys = vault.keys.get();
+    const isOwn = sender === session.account;
+    if (typeof found === "object") {
+      const mayBeHistory = isOwn && found.identity && !envelope.payload && envelope.keys.length > 0;
+      if (mayBeHistory && await this.#isTrusted(incoming, found))
+        await this.#history.receive(stanza, {
+          name,
+          key: fromBase64(found.key),
+          iv: envelope.iv
+        });
+      return;
+    }
+    if (envelope.keys.length > 0 || !envelope.device) return;
+    if (isOwn && envelope.device === keys?.id) {
+      if (incoming.hasExactTime) await this.#own.noteRestore(time);
+    } else if (envelope.payload) {
+      this.leftOut.emit(conversation);
+      if (keys && time > keys.createdAt) this.#requestEmptyMessage("left-out", incoming);
+    }
+  }
+  /** @param {import('./empty-messages.js').Request['reason']} reason @param {Incoming} incoming */
+  #requestEmptyMessage(reason, { sender, conversation, time, envelope }) {
+    this.needsEmptyMessage.emit({
+      reason,
+      person: sender,
+      device: envelope.device,
+      conversation,
+      time
+    });
+  }
+  /**
+   * @param {MessageRecord} record
+   * @param {Element} stanza
+   * @param {string} sender
+   * @param {Source} source
+   * @returns {Promise<Incoming>}
+   */
+  async #read({ conversation, time: stated, isGroup }, stanza, sender, source) {
+    const { vault, session, groups } = this.#base;
+    const keys = vault.keys.get() ?? await vault.keys.load();
+    const envelope = readEnvelope(
+      /** @type {Element} */
+      stanza.getChild("encrypted", OMEMO),
+      keys?.id
+    );
+    const time = Math.min(stated, session.clock.now());
+    const resource = sender === session.account && !isGroup && (0, import_chunk_J6IU6K4O.resourceOf)(stanza.attrs.from ?? "");
+    return {
+      name: nameOf(conversation, sender, envelope),
+      conversation,
+      sender,
+      time,
+      notBefore: source === "live" ? this.#connectedAt - CLOCK_ERROR_MS : time,
+      hasExactTime: source !== "live" && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
+      app: APP_NAME.exec(resource || "")?.[0],
+      envelope
+    };
+  }
+  /**
+   * For a subscriber and the list, only the archive has the address behind a nickname.
+   * @param {MessageRecord} record
+   * @param {Source} source
+   */
+  async #findSender({ conversation, ids }, source) {
+    const { session, groups, tools } = this.#base;
+    const mayAsk = source === "live" || source === "list" && groups.find(conversation)?.isLocal;
+    if (!mayAsk || !session.connection || !ids.stanza) return void 0;
+    const archive = new tools.Archive(session.connection, groups, conversation);
+    const page = await archive.rawPage({ before: "", max: RECENT_ROWS }).catch(tools.ignoreRefusal);
+    return page?.rows.find(({ id }) => id === ids.stanza)?.record?.sender;
+  }
+  /** @param {Incoming} incoming @param {MessageRecord} record @param {Source} source */
+  async #findKeyLater(incoming, { conversation }, source) {
+    const { session, entries, tools } = this.#base;
+    const later = session.connected().then(async (connection) => {
+      await this.catchUp.attempted(connection);
+      return this.#findKey(incoming, SKIPPED_MAX);
+    });
+    if (source !== "list") return later;
+    later.then(
+      (found) => typeof found === "object" && entries.refresh(conversation),
+      tools.logUnexpected
+    );
+    return void 0;
+  }
+  /** @param {Incoming} incoming @param {number} skipsMax @returns {Promise<MessageKey | 'too-far' | undefined>} */
+  async #findKey(incoming, skipsMax) {
+    const { vault } = this.#base;
+    const { name, envelope } = incoming;
+    const stored = await vault.messageKeys.get(name);
+    if (stored || envelope.keys.length === 0 || !envelope.device) return stored;
+    return vault.locked(
+      async (keys) => await vault.messageKeys.get(name) ?? this.#advance(keys, incoming, skipsMax)
+    );
+  }
+  /** Needs the lock. @param {OwnKeys} keys @param {Incoming} incoming @param {number} skipsMax */
+  async #advance(keys, incoming, skipsMax) {
+    const { sender, time, envelope } = incoming;
+    const person = await this.#people.get(sender);
+    const sessions = deviceOf(person, envelope.device)?.sessions ?? [];
+    const failures = [];
+    for (const { bytes, isExchange } of envelope.keys) {
+      const message = readKeyMessage(bytes, isExchange);
+      if (!message) continue;
+      const result = decryptKey(this.#base.picomemo, keys, sessions, message, {
+        time,
+        skipsMax
+      });
+      if (typeof result === "string") {
+        failures.push(result);
+        continue;
+      }
+      if (!message.exchange) return this.#store(incoming, person, result);
+      const { baseKey, preKeyId } = message.exchange;
+      const claim = {
+        baseKey: toBase64(baseKey),
+        person: sender,
+        device: envelope.device,
+        time: incoming.notBefore
+      };
+      const rival = rivalOf(keys, claim);
+      if (rival && !(incoming.hasExactTime && time < rival.time)) return void 0;
+      if (rival) await this.#distrust(rival);
+      const found = await this.#store(incoming, person, result);
+      if (found) await this.#own.retirePreKey(keys, preKeyId, claim);
+      return found;
+    }
+    if (failures.includes("too-far") && skipsMax < SKIPPED_MAX) return "too-far";
+    if (failures.length > 0) this.#requestEmptyMessage("broken", incoming);
+    return void 0;
+  }
+  /** Needs the lock. For a copy that was read before its original. @param {import('./exchanges.js').Claim} claim */
+  async #distrust({ person: address, device: id }) {
+    const { vault } = this.#base;
+    const person = await this.#people.get(address);
+    const device = deviceOf(person, id);
+    if (!device) return;
+    device.choice = "distrusted";
+    await vault.people.set(address, person);
+    await vault.revision.update((revision) => revision + 1);
+  }
+  /**
+   * @param {Incoming} incoming
+   * @param {import('./trust.js').Person} person
+   * @param {import('./sessions.js').Decrypted} decrypted
+   */
+  async #store(incoming, person, { key, session, sessions }) {
+    const { name, sender, envelope, time, app } = incoming;
+    const { vault } = this.#base;
+    const { device, change } = meet(person, envelope.device, session.identity);
+    if (!device) return void 0;
+    device.sessions = sessions;
+    device.heardAt = Math.max(device.heardAt ?? 0, time);
+    device.app = app ?? device.app;
+    if (!person.listed?.includes(device.id)) this.#people.forgetList(sender);
+    limitSkippedKeys(person, session);
+    await this.#people.announce(sender, change ? [change] : []);
+    const found = { key: toBase64(key), identity: session.identity };
+    const writes = [
+      () => vault.messageKeys.set(name, found),
+      () => vault.people.set(sender, person)
+    ];
+    for (const write of envelope.payload ? writes : writes.reverse()) await write();
+    if (Number(session.unanswered) >= UNANSWERED_MAX)
+      this.#requestEmptyMessage("unanswered", incoming);
+    return found;
+  }
+};
+var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
+async function withText(record, stanza, body, encryption) {
+  const { text } = (0, import_chunk_J6IU6K4O.splitReply)(stanza, body);
+  const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
+  const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
+  const payload = (0, import_chunk_J6IU6K4O.readPayload)((0, import_chunk_J6IU6K4O.export_xml)("message", {}, (0, import_chunk_J6IU6K4O.export_xml)("body", {}, body), elements));
+  if (payload.kind !== "message") return record;
+  const split = splitLink(payload.content.text);
+  const file = split.file && await withDetails(split.file, stanza);
+  return {
+    ...record,
+    ...payload,
+    content: { ...payload.content, text: split.text, file, encryption }
+  };
+}
+var REPAIR_INTERVAL_MS = {
+  // The other device may write again before it gets the repair.
+  broken: 3e5,
+  // Its user may have chosen not to trust this device.
+  "left-out": 864e5
+};
+var REQUESTS_MAX = 1e3;
+var INTRODUCED_MAX = 200;
+var EmptyMessages = class {
+  #base;
+  #people;
+  #own;
+  #conversations;
+  /** A request that is lost returns with the device's next message. @type {Map<string, Request>} */
+  #requests = /* @__PURE__ */ new Map();
+  /** The conversations whose people may not know this device. @type {Set<string>} */
+  #unintroduced = /* @__PURE__ */ new Set();
+  /**
+   * @param {import('./cipher.js').Base} base
+   * @param {import('./cipher.js').Shared} shared
+   * @param {import('./receiver.js').Receiver} receiver
+   */
+  constructor(base, { people, own, conversations }, receiver) {
+    this.#base = base;
+    this.#people = people;
+    this.#own = own;
+    this.#conversations = conversations;
+    if (base.isOff) return;
+    const { session, tools, groups } = base;
+    const repairs = new tools.Job(session, async (connection) => {
+      if (this.#requests.size === 0) return;
+      await receiver.catchUp.attempted(connection);
+      await this.#answerAll(connection);
+    });
+    const introductions = new tools.Job(
+      session,
+      (connection) => this.#introduceAll(connection)
+    );
+    session.online.on(() => repairs.schedule());
+    for (const { on } of [session.online, groups.changed]) on(() => introductions.schedule());
+    receiver.needsEmptyMessage.on((request) => {
+      const name = `${request.reason} ${request.person} ${request.device}`;
+      const isOutdated = Number(this.#requests.get(name)?.time) > request.time;
+      if (isOutdated || this.#requests.size >= REQUESTS_MAX) return;
+      this.#requests.set(name, request);
+      repairs.schedule();
+    });
+    receiver.leftOut.on((address) => {
+      const isKnown = conversations.get(address)?.isIntroduced || this.#unintroduced.has(address);
+      if (isKnown || this.#unintroduced.size >= REQUESTS_MAX) return;
+      this.#unintroduced.add(address);
+      introductions.schedule();
+    });
+  }
+  /**
+   * Sends a message to each trusted device of a person that is due. Returns whether there was one.
+   * @param {Connection} connection
+   * @param {string} address
+   * @param {Delivery} delivery
+   */
+  async send(connection, address, { isDue, startsSession, content = emptyContent() }) {
+    const { vault, session, picomemo } = this.#base;
+    const published = await this.#people.lookUp(
+      connection,
+      await this.#own.ready(connection),
+      address,
+      {
+        readsAll: startsSession
+      }
+    );
+    const envelope = await vault.locked(async (own) => {
+      const { person, recipients } = await this.#people.learn(published);
+      const now = session.clock.now();
+      const keys = recipients.filter(isDue).flatMap((device) => {
+        const started = published.started.get(device.id);
+        if (startsSession) {
+          if (!started) return [];
+          addSession(device, started);
+          device.repairedAt = now;
+        }
+        return encryptFor(picomemo, own, device, content.key, { started, now });
+      });
+      if (keys.length === 0) return void 0;
+      const sealed = { device: own.id, iv: content.iv, keys };
+      await vault.people.set(address, person);
+      await vault.messageKeys.set(nameOf(address, session.account, { ...sealed, keys: [] }), {
+        key: toBase64(emptyContent().key)
+      });
+      return sealed;
+    });
+    if (!envelope) return false;
+    const children = [
+      writeEnvelope(envelope),
+      content.element,
+      (0, import_chunk_J6IU6K4O.export_xml)("store", { xmlns: import_chunk_HUDY23FY.HINTS })
+    ];
+    connection.send((0, import_chunk_J6IU6K4O.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_J6IU6K4O.randomId)() }, children));
+    return true;
+  }
+  /** @param {Connection} connection */
+  async #answerAll(connection) {
+    for (const [name, request] of this.#requests) {
+      await this.#answer(connection, request).catch(this.#base.tools.skipFailure(connection));
+      if (this.#requests.get(name) === request) this.#requests.delete(name);
+    }
+  }
+  /** @param {Connection} connection @param {Request} request */
+  async #answer(connection, { reason, person, device: id, conversation, time }) {
+    const { clock } = this.#base.session;
+    const isDue = (device) => {
+      const [current] = device?.sessions ?? [];
+      if (reason === "unanswered") return Number(current?.unanswered) >= UNANSWERED_MAX;
+      const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
+      return time >= (current?.time ?? 0) && isRested;
+    };
+    if ((0, import_chunk_J6IU6K4O.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if (reason === "left-out" && !await this.#isAccepted(connection, conversation)) return;
+    await this.send(connection, person, {
+      isDue: (device) => device.id === id && isDue(device),
+      startsSession: reason !== "unanswered"
+    });
+  }
+  /**
+   * Apps keep the first device list of somebody who is not a contact, until a device that it lacks writes to them.
+   * @param {Connection} connection
+   */
+  async #introduceAll(connection) {
+    const { tools, groups } = this.#base;
+    for (const address of this.#unintroduced) {
+      if (groups.find(address)?.takesPart === false) continue;
+      await this.#introduce(connection, address).catch(tools.skipFailure(connection));
+      this.#unintroduced.delete(address);
+    }
+  }
+  /** @param {Connection} connection @param {string} address */
+  async #introduce(connection, address) {
+    const isAccepted = await this.#isAccepted(connection, address);
+    const audience = isAccepted ? await audienceOf(this.#base, connection, address) : [connection.account];
+    if (audience.length > INTRODUCED_MAX) return;
+    const uninformed = audience.filter((person) => !this.#isToldByServer(address, person));
+    const isDue = ({ sessions }) => sessions.length === 0;
+    await Promise.all(uninformed.map((person) => this.send(connection, person, { isDue })));
+    if (this.#conversations.get(address))
+      await this.#conversations.change(address, () => ({ isIntroduced: true }));
+  }
+  /**
+   * The server sends a new list to contacts, and among its own users who have a bookmark for one of its groups. Empty messages
+   * would count towards its limits on writing to strangers. The user's other devices need one, to offer their history.
+   * @param {string} conversation
+   * @param {string} person
+   */
+  #isToldByServer(conversation, person) {
+    const { contacts, groups, session } = this.#base;
+    if (person === session.account) return false;
+    const group = groups.find(conversation);
+    const isLocal = group?.isLocal && (0, import_chunk_J6IU6K4O.domainOf)(person) === (0, import_chunk_J6IU6K4O.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_J6IU6K4O.isTrue)(group.bookmark?.attrs.autojoin));
+  }
+  /**
+   * An empty message shows that the user is online, which neither a stranger nor a stranger's group may learn.
+   * @param {Connection} connection
+   * @param {string} address
+   */
+  async #isAccepted(connection, address) {
+    const { groups, contacts, tools } = this.#base;
+    const group = groups.find(address);
+    if (group) return group.takesPart;
+    if (address === connection.account || contacts.seesPresence(address)) return true;
+    const { rows } = await new tools.Archive(connection, groups, address).rawPage({
+      before: ""
+    });
+    return rows.some(
+      ({ record }) => record?.kind === "message" && record.sender === connection.account
+    );
+  }
+};
+var FORMAT = "eider-message-keys-1";
+var FILE_BYTES_MAX = 2e8;
+var BASE64 = /^[\w+/=]{1,64}$/;
+var TRANSFERS_MAX = 20;
+var DOWNLOAD_ATTEMPTS = 5;
+var isShortBase64 = (text) => typeof text === "string" && BASE64.test(text);
+function readKeys(text, account) {
+  try {
+    const file = JSON.parse(text);
+    if (file.format !== FORMAT || file.account !== account) return void 0;
+    return Object.entries(file.keys).map(([name, { key, identity, isUntrusted }]) => {
+      if (![name, key, identity ?? key].every(isShortBase64))
+        throw new Error("A key is malformed.");
+      return [name, { key, identity, isUntrusted: isUntrusted ? true : void 0 }];
+    });
+  } catch {
+    return void 0;
+  }
+}
+var History = class {
+  incoming = new import_chunk_J6IU6K4O.Value(
+    /** @type {HistoryTransfer | undefined} */
+    void 0
+  );
+  #base;
+  #job;
+  #failures = 0;
+  /** @param {import('./cipher.js').Base} base */
+  constructor(base) {
+    const { session, tools } = base;
+    this.#base = base;
+    this.#job = new tools.Job(
+      session,
+      (connection) => session.storage.lock("omemo-history", () => this.#fetchAll(connection))
+    );
+    session.online.on(() => this.#job.schedule());
+  }
+  async export() {
+    const { vault, session } = this.#base;
+    const people = await vault.people.entries();
+    const untrusted = new Set(people.flatMap(([, person]) => untrustedIdentities(person)));
+    const entries = (await vault.messageKeys.entries()).map(([name, found]) => [
+      name,
+      found.identity && untrusted.has(found.identity) ? { ...found, isUntrusted: true } : found
+    ]);
+    const file = {
+      format: FORMAT,
+      account: session.account,
+      keys: Object.fromEntries(entries)
+    };
+    return new Blob([(0, import_chunk_J6IU6K4O.utf8)(JSON.stringify(file))], { type: "application/json" });
+  }
+  /** Returns the number of keys that were new. @param {Blob} file */
+  async import(file) {
+    const { vault, session, tools } = this.#base;
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_J6IU6K4O.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const entries = readKeys(text, session.account);
+    if (!entries)
+      throw new tools.ChatError(
+        "invalid",
+        `This is not a file with the message keys of ${session.account}.`
+      );
+    const count = await vault.locked(() => vault.messageKeys.addMissing(entries));
+    await vault.revision.update((revision) => revision + 1);
+    return count;
+  }
+  /**
+   * The link travels beside an empty message, because the user's apps would show a payload as a message that they cannot read.
+   * @param {Connection} connection
+   * @param {import('./empty-messages.js').EmptyMessages} emptyMessages
+   * @param {{id: number, fingerprint: string}} recipient
+   */
+  async send(connection, emptyMessages, { id, fingerprint }) {
+    const { session, tools, vault } = this.#base;
+    const isDue = (device2) => device2.id === id && device2.choice === "verified" && fingerprintOf(device2.identity) === fingerprint;
+    const device = deviceOf(await vault.people.get(session.account) ?? { devices: [] }, id);
+    if (!device || !isDue(device))
+      throw new tools.ChatError(
+        "invalid",
+        "Only one of the user's own devices that she has verified gets her history."
+      );
+    const file = await encryptFile(await this.export());
+    const link = file.link(await tools.putFile(session, connection, file));
+    const { key, iv, payload } = await encryptText(link);
+    const element = (0, import_chunk_J6IU6K4O.export_xml)("history", { xmlns: import_chunk_HUDY23FY.EIDER_CLIENT }, toBase64(payload));
+    if (await emptyMessages.send(connection, session.account, {
+      isDue,
+      content: { key, iv, element }
+    }))
+      return connection.acknowledged();
+    await tools.deleteFiles(session, connection, [link]);
+    throw new tools.ChatError("missing-keys", "The device no longer has these keys.");
+  }
+  /**
+   * Stores the link in an empty message from one of the user's trusted devices, if it has one.
+   * @param {Element} stanza
+   * @param {{name: string, key: Bytes, iv: Bytes}} message
+   */
+  async receive(stanza, { name, key, iv }) {
+    const { transfers } = this.#base.vault;
+    const payload = fromBase64(stanza.getChildText("history", import_chunk_HUDY23FY.EIDER_CLIENT));
+    const link = payload.length > 0 && await decryptText(key, { iv, payload });
+    if (!link) return;
+    await transfers.update(
+      (all) => all.some((one) => one.name === name) ? all : [...all, { name, link }].slice(-TRANSFERS_MAX)
+    );
+    this.#job.schedule();
+  }
+  /** @param {Connection} connection */
+  async #fetchAll(connection) {
+    const { vault, session, tools } = this.#base;
+    for (const { name, link } of await vault.transfers.load()) {
+      if (!link) continue;
+      this.incoming.set({ state: "receiving" });
+      const outcome = await this.#fetch(connection, link);
+      await tools.deleteFiles(session, connection, [link]);
+      if (connection.error) throw connection.error;
+      await vault.locked(
+        () => vault.transfers.update(
+          (all) => all.map((one) => one.name === name ? { name } : one)
+        )
+      );
+      this.#failures = 0;
+      this.incoming.set(outcome);
+    }
+  }
+  /**
+   * It rejects if another attempt should follow.
+   * @param {Connection} connection
+   * @param {string} link
+   * @returns {Promise<HistoryTransfer>}
+   */
+  async #fetch(connection, link) {
+    const { session, tools } = this.#base;
+    try {
+      await this.import(await download(link, { rewrite: session.options.rewriteUploadUrl }));
+      return { state: "received" };
+    } catch (error) {
+      if (connection.error) throw connection.error;
+      if (++this.#failures < DOWNLOAD_ATTEMPTS)
+        throw new tools.ChatError("download-failed", `${error}`, true);
+      return { state: "failed" };
+    }
+  }
+};
+var LISTED_MAX = 50;
+var LAST_LISTED = LISTED_MAX / 2;
+var NOTICES_MAX = 100;
+var LIST_REUSE_MS = 6e4;
+var REUSED_LISTS_MAX = 5e3;
+function limitList(ids, person) {
+  const heardAt = (id) => deviceOf(person, id)?.heardAt ?? 0;
+  if (ids.length <= LISTED_MAX) return ids;
+  const earlier = ids.slice(0, -LAST_LISTED).sort((one, other) => heardAt(one) - heardAt(other));
+  return [...earlier, ...ids.slice(-LAST_LISTED)].slice(-LISTED_MAX);
+}
+var People = class {
+  #base;
+  /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
+  #lists = /* @__PURE__ */ new Map();
+  /** @param {import('./cipher.js').Base} base */
+  constructor(base) {
+    const { session } = base;
+    this.#base = base;
+    session.online.on(() => this.#lists.clear());
+    session.stanzas.on((stanza) => {
+      if ((0, import_chunk_J6IU6K4O.eventOf)(stanza, DEVICE_LIST)) this.forgetList(stanza.attrs.from ?? session.account);
+    });
+  }
+  /** The next look-up reads the list again. @param {string} address */
+  forgetList(address) {
+    this.#lists.delete(address);
+  }
+  /** @param {string} address @returns {Promise<Person>} */
+  async get(address) {
+    return await this.#base.vault.people.get(address) ?? { devices: [] };
+  }
+  /**
+   * Needs the lock. The notices come first, because a stored device causes none.
+   * @param {string} address
+   * @param {Change[]} changes
+   */
+  async announce(address, changes) {
+    if (changes.length === 0) return;
+    const { vault, session } = this.#base;
+    const added = changes.map((change) => ({
+      ...change,
+      person: address,
+      time: session.clock.now()
+    }));
+    await vault.notices.update((notices) => {
+      const kept = notices.filter(
+        (old) => !added.some(
+          ({ person, device }) => person === old.person && device === old.device
+        )
+      );
+      return [...kept, ...added].slice(-NOTICES_MAX);
+    });
+  }
+  /**
+   * Reads a person's device list, and the bundles of the devices that lack a usable session.
+   * @param {Connection} connection
+   * @param {OwnKeys} keys
+   * @param {string} address
+   * @param {{readsAll?: boolean, keepsList?: boolean}} options `keepsList` reuses a list that was read just now.
+   * @returns {Promise<Published>}
+   */
+  async lookUp(connection, keys, address, { readsAll, keepsList } = {}) {
+    const { directory, picomemo, session } = this.#base;
+    const person = await this.get(address);
+    const ids = await this.#readList(connection, address, person, keepsList);
+    const others = (ids ?? person.listed ?? []).filter(
+      (id) => address !== session.account || id !== keys.id
+    );
+    const listed = limitList(others, person);
+    let isUnreachable = !ids;
+    const started = /* @__PURE__ */ new Map();
+    const reads = listed.map(async (id) => {
+      const device = deviceOf(person, id);
+      const isReady = device && mayReceive(device) && sendingSession(keys, device, session.clock.now());
+      if (isReady && !readsAll) return;
+      const request = directory.bundle(connection, address, id);
+      const isRefresh = Boolean(device?.sessions.length);
+      const answer = await this.#base.remoteServers.ask(connection, address, request, {
+        isRefresh
+      });
+      isUnreachable ||= !answer;
+      const fresh = answer?.value && startSession(picomemo, keys, answer.value, session.clock.now());
+      if (fresh) started.set(id, fresh);
+    });
+    await Promise.all(reads);
+    return { address, listed, started, isUnreachable };
+  }
+  /**
+   * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that may get messages.
+   * @param {Published} published
+   */
+  async learn({ address, listed, started }) {
+    const person = await this.get(address);
+    const before = JSON.stringify(person);
+    person.listed = listed;
+    if (listed.length > 0 || address === this.#base.session.account) person.initial ??= listed;
+    const changes = [];
+    for (const [id, { identity }] of started) {
+      const { device, change } = meet(person, id, identity);
+      if (device) device.published = identity;
+      if (change) changes.push(change);
+    }
+    await this.announce(address, changes);
+    if (JSON.stringify(person) !== before) await this.#base.vault.people.set(address, person);
+    const recipients = person.devices.filter(
+      (device) => listed.includes(device.id) && mayReceive(device) && (started.has(device.id) || device.sessions.some(({ identity }) => identity === device.identity))
+    );
+    return { person, recipients };
+  }
+  /**
+   * There is no result if the person's server does not answer.
+   * @param {Connection} connection
+   * @param {string} address
+   * @param {Person} person
+   * @param {boolean} [mayReuse]
+   */
+  async #readList(connection, address, person, mayReuse) {
+    const { directory, session } = this.#base;
+    const time = session.clock.now();
+    const known = this.#lists.get(address);
+    if (mayReuse && known?.ids.length && Math.abs(time - known.time) < LIST_REUSE_MS)
+      return known.ids;
+    const entry = { ids: (
+      /** @type {number[]} */
+      []
+    ), time };
+    if (this.#lists.size >= REUSED_LISTS_MAX) this.#lists.clear();
+    this.#lists.set(address, entry);
+    const request = directory.devices(connection, address);
+    const isRefresh = Boolean(person.listed?.length);
+    const answer = await this.#base.remoteServers.ask(connection, address, request, {
+      isRefresh
+    });
+    entry.ids = answer?.value ?? [];
+    return answer?.value;
+  }
+};
 function isBytes(a) {
   return a instanceof Uint8Array || ArrayBuffer.isView(a) && a.constructor.name === "Uint8Array" && "BYTES_PER_ELEMENT" in a && a.BYTES_PER_ELEMENT === 1;
 }
@@ -1136,6 +2250,8 @@ var Picomemo = class _Picomemo {
   #buffer = 0;
   /** @type {SkippedKeys | undefined} */
   #skipped;
+  /** Padding takes longer than a decryption, and the store seldom changes. */
+  #padded = { store: "", bytes: new Uint8Array() };
   static async load() {
     const picomemo = new _Picomemo();
     const { instance } = await WebAssembly.instantiate(fromBase64(PICOMEMO), {
@@ -1149,6 +2265,9 @@ var Picomemo = class _Picomemo {
     picomemo.#memory = new Uint8Array(exports.memory.buffer);
     picomemo.#buffer = exports.start();
     return picomemo;
+  }
+  get isLoaded() {
+    return this.#memory.length > 0;
   }
   createStore() {
     this.#call("createStore");
@@ -1226,7 +2345,8 @@ var Picomemo = class _Picomemo {
   }
   /** @param {string} store */
   #loadStore(store) {
-    this.#call("loadStore", this.#write(padPreKeys(store)));
+    if (store !== this.#padded.store) this.#padded = { store, bytes: padPreKeys(store) };
+    this.#call("loadStore", this.#write(this.#padded.bytes));
   }
   /** @param {string} session */
   #loadSession(session) {
@@ -1247,12 +2367,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_LGJ4LO25.hmac)(import_chunk_LGJ4LO25.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_J6IU6K4O.hmac)(import_chunk_J6IU6K4O.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_LGJ4LO25.hkdf)(
-          import_chunk_LGJ4LO25.sha256,
+        (0, import_chunk_J6IU6K4O.hkdf)(
+          import_chunk_J6IU6K4O.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -1274,172 +2394,130 @@ var Picomemo = class _Picomemo {
     };
   }
 };
-var SKIPPED_MAX = 2e3;
-var SESSIONS_MAX = 10;
-var SPARE_MAX = 5;
-var UNCONFIRMED_MS = 7 * 864e5;
-function startSession(picomemo, { store }, bundle, time) {
-  const state = picomemo.initiate(
-    store,
-    bundle,
-    bundle.preKeys[randomBelow(bundle.preKeys.length)]
+var NODE = "urn:eider:omemo-devices:0";
+var HOUR_MS = 36e5;
+var DAY_MS = 24 * HOUR_MS;
+var PROBE_AFTER_MS = 30 * DAY_MS;
+var ABANDONED_MS = 90 * DAY_MS;
+var NAME_CHARACTERS = 100;
+async function readUsage(connection) {
+  const items = await (0, import_chunk_J6IU6K4O.itemsOf)(connection.request("get", (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("items", { node: NODE }))));
+  return new Map(
+    items.map((item) => {
+      const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
+      const [used, found, probed] = [times.used, times.found, times.probed].map(
+        (text) => Number(text) || void 0
+      );
+      return [
+        readId(item.attrs.id) ?? 0,
+        { name: name?.slice(0, NAME_CHARACTERS), bundle, used, found, probed }
+      ];
+    })
   );
-  return state ? { identity: toBase64(bundle.identity), state, time, skipped: [], spare: [] } : void 0;
 }
-function withSession(others, session) {
-  return [session, ...others.slice(0, SESSIONS_MAX - 1)].sort(
-    (one, other) => other.time - one.time
-  );
-}
-function sendingSession({ identity, sessions }, now) {
-  const session = sessions.find((one) => one.identity === identity);
-  if (!session || session.hasSharedPreKey) return void 0;
-  return session.unanswered !== void 0 || now - session.time < UNCONFIRMED_MS ? session : void 0;
-}
-function encryptKey(picomemo, session, key) {
-  const { session: state, ...message } = picomemo.encrypt(session.state, key);
-  session.state = state;
-  session.unanswered &&= 0;
-  return message;
-}
-function decryptKey(picomemo, { store, usedPreKeys }, sessions, message, { time, skipsMax }) {
-  const preKey = usedPreKeys.find(({ id }) => id === message.exchange?.preKeyId);
-  let failure = "broken";
-  for (const before of candidates(sessions, message)) {
-    const skipped = new SkippedKeys(before, skipsMax);
-    const result = picomemo.decrypt({ store, preKey, session: before.state }, message, skipped);
-    if (result === "duplicate") return result;
-    if (result === "too-far") failure = result;
-    if (typeof result === "string") continue;
-    const session = {
-      ...before,
-      ...preKey && !before.state && { hasSharedPreKey: true },
-      ...skipped.remaining(message),
-      state: result.session,
-      time: Math.max(before.time, time),
-      unanswered: (before.unanswered ?? 0) + 1
-    };
-    const others = sessions.filter((one) => one !== before);
-    return { key: result.key, session, sessions: withSession(others, session) };
+var writeUsage = (connection, id, record) => (0, import_chunk_J6IU6K4O.publishPrivate)(
+  connection,
+  NODE,
+  (0, import_chunk_J6IU6K4O.export_xml)("item", { id }, (0, import_chunk_J6IU6K4O.export_xml)("device", { xmlns: NODE, ...record }))
+);
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_J6IU6K4O.pubsub)((0, import_chunk_J6IU6K4O.export_xml)("retract", { node: NODE }, (0, import_chunk_J6IU6K4O.export_xml)("item", { id }))));
+var Usage = class {
+  #base;
+  #people;
+  #own;
+  #emptyMessages;
+  #reviewedAt = -Infinity;
+  /**
+   * @param {import('./cipher.js').Base} base
+   * @param {import('./cipher.js').Shared} shared
+   * @param {import('./empty-messages.js').EmptyMessages} emptyMessages
+   * @param {import('./catch-up.js').CatchUp} catchUp
+   */
+  constructor(base, { people, own }, emptyMessages, catchUp) {
+    const { session, tools } = base;
+    this.#base = base;
+    this.#people = people;
+    this.#own = own;
+    this.#emptyMessages = emptyMessages;
+    if (base.isOff) return;
+    const job = new tools.Job(session, async (connection) => {
+      job.schedule(HOUR_MS);
+      await this.#recordOwnUse(connection);
+      if (session.clock.now() - this.#reviewedAt < DAY_MS) return;
+      await catchUp.attempted(connection);
+      await this.#review(connection);
+      this.#reviewedAt = session.clock.now();
+    });
+    session.online.on(() => job.schedule());
   }
-  return failure;
-}
-function candidates(sessions, { exchange }) {
-  if (!exchange) return sessions;
-  const identity = toBase64(exchange.identity);
-  const baseKey = toBase64(exchange.baseKey);
-  const known = sessions.find(
-    (session) => session.baseKey === baseKey && session.identity === identity
-  );
-  return [known ?? { identity, baseKey, state: "", time: 0, skipped: [], spare: [] }];
-}
-var SkippedKeys = class {
-  #skipped;
-  #spare;
-  #limit;
-  /** @type {string[]} */
-  #added = [];
-  /** @param {RatchetSession} session @param {number} limit */
-  constructor({ skipped, spare }, limit) {
-    this.#skipped = new Map(skipped);
-    this.#spare = new Map(spare);
-    this.#limit = limit;
+  /** @param {Connection} connection */
+  async #recordOwnUse(connection) {
+    const { options, clock } = this.#base.session;
+    const { id } = await this.#own.ready(connection);
+    const { software = "eider-client", name: device } = options.device ?? {};
+    const name = [software, device].filter(Boolean).join(", ");
+    await writeUsage(connection, id, { name, used: clock.now() });
   }
-  /** @param {string} ratchetKey */
-  hasChain(ratchetKey) {
-    return [...this.#skipped.keys(), ...this.#spare.keys()].some(
-      (name) => name.startsWith(ratchetKey)
+  /** @param {Connection} connection */
+  async #review(connection) {
+    const { directory, session, vault, tools } = this.#base;
+    const keys = await this.#own.ready(connection);
+    const published = await this.#people.lookUp(connection, keys, session.account);
+    const { person } = await vault.locked(() => this.#people.learn(published));
+    const records = await readUsage(connection);
+    const listed = await directory.devices(connection, session.account);
+    const abandoned = [];
+    for (const id of listed.filter((one) => one !== keys.id).slice(0, 4 * LISTED_MAX)) {
+      const record = records.get(id) ?? {};
+      const heardAt = deviceOf(person, id)?.heardAt ?? 0;
+      const isAbandoned = record.name ? session.clock.now() - Math.max(record.used ?? 0, heardAt) > ABANDONED_MS : await this.#watchApp(connection, id, record, heardAt);
+      if (isAbandoned) abandoned.push(id);
+    }
+    if (abandoned.length > 0) await directory.removeDevices(connection, abandoned);
+    const unlisted = [...records.keys()].filter((id) => id !== keys.id && !listed.includes(id));
+    for (const id of [...abandoned, ...unlisted])
+      await deleteUsage(connection, id).catch(tools.ignoreRefusal);
+  }
+  /**
+   * Returns whether it is abandoned. An app that only reads sends nothing, so silence alone proves nothing.
+   * @param {Connection} connection
+   * @param {number} id
+   * @param {UsageRecord} record
+   * @param {number} heardAt
+   */
+  async #watchApp(connection, id, record, heardAt) {
+    const { directory, session } = this.#base;
+    const now = session.clock.now();
+    const published = await directory.bundle(connection, session.account, id);
+    const bundle = published ? toBase64((0, import_chunk_J6IU6K4O.sha256)((0, import_chunk_J6IU6K4O.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const { found = now, used = 0, probed } = record;
+    const usedNow = Math.max(
+      used,
+      heardAt,
+      record.bundle && record.bundle !== bundle ? now : 0
     );
-  }
-  /** @param {string} name */
-  take(name) {
-    const key = this.#skipped.get(name) ?? this.#spare.get(name);
-    this.#skipped.delete(name);
-    this.#spare.delete(name);
-    return key;
-  }
-  /** @param {string} name @param {string} key @param {number} count */
-  keep(name, key, count) {
-    if (this.#added.length + Math.max(count, 1) > this.#limit) return false;
-    this.#added.push(name);
-    this.#skipped.set(name, key);
-    return true;
-  }
-  /** @param {KeyMessage} message */
-  remaining({ ratchetKey }) {
-    const chain = toBase64(ratchetKey);
-    const last = this.#added.filter((name) => !name.startsWith(chain)).at(-1);
-    const key = last && this.take(last);
-    if (key) this.#spare.set(last, key);
-    return { skipped: [...this.#skipped], spare: [...this.#spare].slice(-SPARE_MAX) };
+    if (!record.found || usedNow > used) {
+      if (!(await readUsage(connection)).get(id)?.name)
+        await writeUsage(connection, id, { found, bundle, used: usedNow || void 0 });
+      return false;
+    }
+    if (probed) return now - probed > ABANDONED_MS;
+    if (now - Math.max(found, used) < PROBE_AFTER_MS) return false;
+    const isSent = await this.#emptyMessages.send(connection, session.account, {
+      isDue: (device) => device.id === id,
+      startsSession: true
+    });
+    if (isSent || !published) await writeUsage(connection, id, { ...record, probed: now });
+    return false;
   }
 };
-var DEVICES_MAX = 100;
-var fingerprintOf = (identity) => toHex(fromBase64(identity).subarray(1)).replace(/.{8}(?!$)/g, "$& ");
-var deviceOf = (person, id) => person.devices.find((device) => device.id === id);
-var mayReceive = ({ identity, published, choice }) => published === identity && choice !== "distrusted";
-function isTrusted(device, identity) {
-  if (!device) return true;
-  return identity === device.identity ? device.choice !== "distrusted" : Boolean(device.former?.includes(identity));
-}
-function meet(person, id, identity) {
-  const known = deviceOf(person, id);
-  if (known) {
-    if (identity === known.identity || identity === known.changed || known.former?.includes(identity))
-      return { device: known };
-    Object.assign(known, { changed: identity, published: void 0 });
-    return { device: known, change: { type: "changed-key", device: id } };
-  }
-  if (person.devices.length >= DEVICES_MAX) {
-    const unused = person.devices.find(
-      (one) => !one.choice && !one.changed && !person.listed?.includes(one.id)
-    );
-    if (!unused) return {};
-    person.devices = person.devices.filter((one) => one !== unused);
-  }
-  const isNews = person.initial ? !person.initial.includes(id) : person.devices.length > 0;
-  const device = { id, identity, sessions: [] };
-  person.devices.push(device);
-  return { device, change: isNews ? { type: "new-device", device: id } : void 0 };
-}
-function choose(device, fingerprint, choice) {
-  const identity = [device.identity, device.published, device.changed].find(
-    (one) => one && fingerprintOf(one) === fingerprint
-  );
-  if (!identity) return false;
-  if (identity !== device.identity) {
-    if (device.choice !== "distrusted")
-      device.former = [...device.former ?? [], device.identity];
-    Object.assign(device, { identity, changed: void 0 });
-  }
-  device.choice = choice;
-  return true;
-}
-function describeDevice({ id, identity, published, changed, choice = "trusted" }) {
-  const current = published ?? changed ?? identity;
-  return {
-    id,
-    fingerprint: fingerprintOf(current),
-    trust: current === identity ? choice : "changed",
-    isThisDevice: false
-  };
-}
-function limitSkippedKeys(person, active) {
-  let room = SKIPPED_MAX;
-  for (const session of /* @__PURE__ */ new Set([
-    active,
-    ...person.devices.flatMap((device) => device.sessions)
-  ])) {
-    session.skipped = session.skipped.slice(Math.max(0, session.skipped.length - room));
-    room -= session.skipped.length;
-  }
-}
-var DAY_MS = 864e5;
-var ROTATION_MS = 30 * DAY_MS;
-var USED_PRE_KEY_MS = 14 * DAY_MS;
+var DAY_MS2 = 864e5;
+var ROTATION_MS = 30 * DAY_MS2;
+var USED_PRE_KEY_MS = 14 * DAY_MS2;
 var USED_PRE_KEYS_MAX = 500;
 var BURST_MS = 200;
 var IDS_PER_LOGIN = 256;
+var MOVE_INTERVAL_MS = 6e4;
 function idsOf({ fullAddress }) {
   const login = /\/([\da-f]{8})[\da-f]{8}$/.exec(fullAddress)?.[1];
   const prefix = (login ? parseInt(login, 16) >>> 9 : randomBelow(2 ** 23)) || 1;
@@ -1449,27 +2527,35 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_LGJ4LO25.Value(
+  published = new import_chunk_J6IU6K4O.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
   #base;
   #job;
-  #inTurn = (0, import_chunk_RJOSATGT.serial)();
+  #inTurn = (0, import_chunk_HUDY23FY.serial)();
   /** @type {Connection | undefined} */
   #checkedOn;
   /** Keys that another tab's logout has deleted must not be replaced. */
   #hasHadKeys = false;
+  #movedAt = -Infinity;
   /** @param {import('./cipher.js').Base} base */
   constructor(base) {
     const { session, tools, isOff } = base;
     this.#base = base;
     this.#job = new tools.Job(session, async (connection) => {
-      await (isOff ? this.#withdraw(connection) : this.#inTurn(() => this.#publish(connection)));
+      try {
+        await (isOff ? this.#withdraw(connection) : this.#inTurn(() => this.#publish(connection)));
+      } catch (error) {
+        const isExpected = connection.error || session.isLoggingOut || base.vault.keys.get()?.isWithdrawn;
+        const isTemporary = error instanceof tools.ChatError && error.isTemporary;
+        if (!isExpected && !isTemporary) base.report(error);
+        throw error;
+      }
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_LGJ4LO25.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_J6IU6K4O.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -1487,17 +2573,36 @@ var OwnDevice = class {
       async () => this.#checkedOn === connection && keys.get() || this.#publish(connection)
     );
   }
-  /** Needs the lock. Takes a prekey out of the bundle. @param {OwnKeys} keys @param {number} id */
-  async retirePreKey(keys, id) {
+  /**
+   * Needs the lock. Takes a prekey out of the bundle, and records who has used it.
+   * @param {OwnKeys} keys
+   * @param {number} id
+   * @param {import('./exchanges.js').Claim} claim
+   */
+  async retirePreKey(keys, id, claim) {
     const { picomemo, vault, session } = this.#base;
     const replaced = picomemo.replacePreKey(keys.store, id);
-    if (!replaced) return;
-    const usedPreKeys = [
-      ...keys.usedPreKeys,
-      { id, pair: replaced.pair, time: session.clock.now() }
-    ].slice(-USED_PRE_KEYS_MAX);
-    await vault.keys.update(() => ({ ...keys, store: replaced.store, usedPreKeys }));
-    this.#job.schedule(BURST_MS);
+    const added = replaced ? [{ id, pair: replaced.pair, time: session.clock.now() }] : [];
+    const usedPreKeys = [...keys.usedPreKeys, ...added].map(
+      (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
+    ).slice(-USED_PRE_KEYS_MAX);
+    if ((0, import_chunk_J6IU6K4O.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    await vault.keys.update(() => ({
+      ...keys,
+      store: replaced?.store ?? keys.store,
+      usedPreKeys
+    }));
+    if (replaced) this.#job.schedule(BURST_MS);
+  }
+  /**
+   * The archive has a message from this device that its store does not know, so the store is a backup. Others would take the
+   * next messages of its sessions for duplicates.
+   * @param {number} time The message's.
+   */
+  async noteRestore(time) {
+    const { vault, session } = this.#base;
+    const { createdAt = Infinity, restoredAt = createdAt } = vault.keys.get() ?? {};
+    if (time > restoredAt) await this.#change(() => ({ restoredAt: session.clock.now() }));
   }
   /** Only for a time at which no archive has a message that this device has not seen. */
   async deleteOldKeys() {
@@ -1506,7 +2611,8 @@ var OwnDevice = class {
     const isDue = ({ rotatedAt }) => now - rotatedAt > ROTATION_MS;
     const isRecent = ({ time }) => now - time < USED_PRE_KEY_MS;
     const known = vault.keys.get();
-    if (!known || !isDue(known) && known.usedPreKeys.every(isRecent)) return;
+    if (!known || !picomemo.isLoaded || !isDue(known) && known.usedPreKeys.every(isRecent))
+      return;
     await this.#change((keys) => ({
       usedPreKeys: keys.usedPreKeys.filter(isRecent),
       ...isDue(keys) && { store: picomemo.rotateSignedPreKey(keys.store), rotatedAt: now }
@@ -1527,12 +2633,10 @@ var OwnDevice = class {
   }
   /** @param {Connection} connection @param {number} id */
   async #remove(connection, id) {
-    const { directory, session } = this.#base;
+    const { directory, tools } = this.#base;
     this.published.set(void 0);
-    const listed = await directory.devices(connection, session.account);
-    const others = listed.filter((one) => one !== id);
-    if (others.length < listed.length) await directory.setDevices(connection, others);
-    await directory.deleteBundle(connection, id);
+    await directory.removeDevices(connection, [id]);
+    await deleteUsage(connection, id).catch(tools.ignoreRefusal);
   }
   /** @param {(keys: OwnKeys) => Partial<OwnKeys>} changes */
   #change(changes) {
@@ -1542,6 +2646,7 @@ var OwnDevice = class {
   /** @param {Connection} connection */
   async #publish(connection) {
     const { directory, session, vault, tools, isOff } = this.#base;
+    this.#base.assertLoaded();
     const mayCreate = !this.#hasHadKeys && !session.isLoggingOut && !isOff;
     const keys = await vault.keys.load() ?? (mayCreate ? await this.#create(connection) : null);
     this.#hasHadKeys = true;
@@ -1551,16 +2656,7 @@ var OwnDevice = class {
     const found = await directory.bundle(connection, session.account, keys.id);
     if (!found || `${writeBundle(found)}` !== `${writeBundle(bundle)}`)
       await directory.setBundle(connection, keys.id, bundle);
-    const listed = await directory.devices(connection, session.account);
-    const ownIds = idsOf(connection);
-    const lost = listed.filter((id) => id !== keys.id && ownIds.includes(id));
-    if (lost.length > 0 || !listed.includes(keys.id)) {
-      await directory.setDevices(connection, [
-        ...listed.filter((id) => id !== keys.id && !lost.includes(id)),
-        keys.id
-      ]);
-    }
-    for (const id of lost) await directory.deleteBundle(connection, id);
+    await this.#list(connection, keys.id);
     const current = await vault.keys.load();
     if (!current || current.isWithdrawn) {
       await this.#remove(connection, keys.id);
@@ -1568,8 +2664,24 @@ var OwnDevice = class {
     }
     if (current.store !== keys.store) this.#job.schedule();
     this.#checkedOn = connection;
+    this.#base.report(void 0);
     this.published.set({ id: keys.id, fingerprint: fingerprintOf(toBase64(bundle.identity)) });
     return current;
+  }
+  /** @param {Connection} connection @param {number} ownId */
+  async #list(connection, ownId) {
+    const { directory, session } = this.#base;
+    const listed = await directory.devices(connection, session.account);
+    const ownIds = idsOf(connection);
+    const lost = listed.filter((id) => id !== ownId && ownIds.includes(id));
+    const mayMove = performance.now() - this.#movedAt > MOVE_INTERVAL_MS;
+    const moves = mayMove && listed.length > LISTED_MAX && listed.slice(0, -LAST_LISTED).includes(ownId);
+    if (moves) this.#movedAt = performance.now();
+    if (moves || lost.length > 0 || !listed.includes(ownId)) {
+      const others = listed.filter((id) => id !== ownId && !lost.includes(id));
+      await directory.setDevices(connection, [...others, ownId]);
+    }
+    for (const id of lost) await directory.deleteBundle(connection, id);
   }
   /** New keys never get a listed id, for which others would report a changed key. @param {Connection} connection */
   async #create(connection) {
@@ -1587,219 +2699,55 @@ var OwnDevice = class {
     }));
   }
 };
-var LISTED_MAX = 50;
-var NOTICES_MAX = 100;
-var REMOTE_WAIT_MS = 15e3;
-var People = class {
-  #base;
-  /** @param {import('./cipher.js').Base} base */
-  constructor(base) {
-    this.#base = base;
-  }
-  /** @param {string} address @returns {Promise<Person>} */
-  async get(address) {
-    return await this.#base.vault.people.get(address) ?? { devices: [] };
-  }
+var REFRESH_WAIT_MS = 1500;
+var WAIT_MS = 1e4;
+var DOMAINS_MAX = 1e3;
+var RemoteServers = class {
+  /** By domain. A `slow` server has last answered after a refresh would have given up. @type {Map<string, 'silent' | 'slow'>} */
+  #states = /* @__PURE__ */ new Map();
   /**
-   * Needs the lock. The notices come first, because a stored device causes none.
-   * @param {string} address
-   * @param {Change[]} changes
-   */
-  async announce(address, changes) {
-    if (changes.length === 0) return;
-    const { vault, session } = this.#base;
-    const added = changes.map((change) => ({
-      ...change,
-      person: address,
-      time: session.clock.now()
-    }));
-    await vault.notices.update((notices) => {
-      const kept = notices.filter(
-        (old) => !added.some(
-          ({ person, device }) => person === old.person && device === old.device
-        )
-      );
-      return [...kept, ...added].slice(-NOTICES_MAX);
-    });
-  }
-  /**
-   * Reads a person's device list, and the bundles of the devices that lack a usable session.
-   * @param {Connection} connection
-   * @param {OwnKeys} keys
-   * @param {string} address
-   * @param {{readsAll?: boolean, keepsList?: boolean}} options `keepsList` prefers the stored list.
-   * @returns {Promise<Published>}
-   */
-  async lookUp(connection, keys, address, { readsAll, keepsList } = {}) {
-    const { directory, picomemo, session } = this.#base;
-    const person = await this.get(address);
-    const stored = keepsList && person.listed?.length ? person.listed : void 0;
-    const ids = stored ?? await this.#ask(connection, address, directory.devices(connection, address)) ?? person.listed ?? [];
-    const listed = ids.filter((id) => address !== session.account || id !== keys.id).slice(-LISTED_MAX);
-    const started = /* @__PURE__ */ new Map();
-    const reads = listed.map(async (id) => {
-      const device = deviceOf(person, id);
-      const isReady = device && mayReceive(device) && sendingSession(device, session.clock.now());
-      if (isReady && !readsAll) return;
-      const bundle = await this.#ask(
-        connection,
-        address,
-        directory.bundle(connection, address, id)
-      );
-      const fresh = bundle && startSession(picomemo, keys, bundle, session.clock.now());
-      if (fresh) started.set(id, fresh);
-    });
-    await Promise.all(reads);
-    return { address, listed, started };
-  }
-  /**
-   * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that may get messages.
-   * @param {Published} published
-   */
-  async learn({ address, listed, started }) {
-    const person = await this.get(address);
-    const before = JSON.stringify(person);
-    person.listed = listed;
-    if (listed.length > 0 || address === this.#base.session.account) person.initial ??= listed;
-    const changes = [];
-    for (const [id, { identity }] of started) {
-      const { device, change } = meet(person, id, identity);
-      if (device) device.published = identity;
-      if (change) changes.push(change);
-    }
-    await this.announce(address, changes);
-    if (JSON.stringify(person) !== before) await this.#base.vault.people.set(address, person);
-    const recipients = person.devices.filter(
-      (device) => listed.includes(device.id) && mayReceive(device) && (started.has(device.id) || device.sessions.some(({ identity }) => identity === device.identity))
-    );
-    return { person, recipients };
-  }
-  /**
-   * There is no result if another server cannot be reached.
+   * There is no result if another server cannot be reached in time.
    * @template T
    * @param {Connection} connection
    * @param {string} address
    * @param {Promise<T>} request
-   * @returns {Promise<T | undefined>}
+   * @param {{isRefresh: boolean}} options
+   * @returns {Promise<{value: T} | undefined>}
    */
-  #ask(connection, address, request) {
-    if ((0, import_chunk_LGJ4LO25.domainOf)(address) === (0, import_chunk_LGJ4LO25.domainOf)(connection.account)) return request;
+  ask(connection, address, request, { isRefresh }) {
+    const domain = (0, import_chunk_J6IU6K4O.domainOf)(address);
+    if (domain === (0, import_chunk_J6IU6K4O.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const state = this.#states.get(domain);
+    const startedAt = performance.now();
     return new Promise((resolve, reject) => {
-      const cancel = connection.after(REMOTE_WAIT_MS, () => resolve(void 0));
+      const giveUp = () => {
+        this.#setState(domain, "silent");
+        resolve(void 0);
+      };
+      const waitMs = isRefresh && state !== "slow" ? REFRESH_WAIT_MS : WAIT_MS;
+      const cancel = connection.after(waitMs, giveUp);
+      if (state === "silent") resolve(void 0);
       request.then(
-        resolve,
+        (value) => {
+          const isSlow = performance.now() - startedAt > REFRESH_WAIT_MS;
+          this.#setState(domain, isSlow ? "slow" : void 0);
+          resolve({ value });
+        },
         () => connection.error ? reject(connection.error) : resolve(void 0)
       ).finally(cancel);
     });
   }
-};
-var PAGE_ROWS = 250;
-var OVERLAP_MS = 6e4;
-var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
-var CatchUp = class {
-  /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_LGJ4LO25.Signal();
-  #base;
-  #handle;
-  /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
-  #run;
-  /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
-  constructor(base, handle) {
-    const { session, tools, vault } = base;
-    this.#base = base;
-    this.#handle = handle;
-    const job = new tools.Job(session, async (connection) => {
-      const error = await this.attempted(connection);
-      if (!error) return;
-      this.#run = void 0;
-      throw error;
-    });
-    for (const on of [session.online.on, vault.conversations.subscribe])
-      on(() => job.schedule());
-  }
-  /**
-   * Resolves when each archive has been read on this connection, or with the error of one that is down.
-   * @param {Connection} connection
-   */
-  attempted(connection) {
-    const { vault, groups } = this.#base;
-    const addresses = vault.conversations.get().flatMap(({ address }) => groups.find(address) ? address : []);
-    const key = addresses.sort().join(" ");
-    if (this.#run?.connection !== connection || this.#run.groups !== key) {
-      const earlier = this.#run?.done.catch(() => {
-      });
-      const done = Promise.resolve(earlier).then(() => this.#readAll(connection, addresses));
-      done.catch(() => this.#run?.done === done && (this.#run = void 0));
-      this.#run = { connection, groups: key, done };
-    }
-    return this.#run.done;
-  }
-  /** @param {Connection} connection @param {string[]} addresses */
-  async #readAll(connection, addresses) {
-    const { vault, groups, tools, session } = this.#base;
-    const keys = await vault.keys.load();
-    if (!keys) return void 0;
-    const positions = new Map(await vault.positions.load());
-    const cursors = [void 0, ...addresses].map((address) => {
-      const name = address ?? session.account;
-      const time = positions.get(name) ?? keys.createdAt;
-      const archive = new tools.Archive(connection, groups, address);
-      return { name, archive, time, since: time - OVERLAP_MS, rows: [], isComplete: false };
-    });
-    for (; ; ) {
-      await Promise.all(cursors.map((cursor2) => this.#fill(cursor2)));
-      if (connection.error) throw connection.error;
-      const waiting = cursors.filter(({ rows }) => rows.length > 0);
-      if (waiting.length === 0) break;
-      const cursor = waiting.reduce(
-        (oldest, other) => nextTime(other) < nextTime(oldest) ? other : oldest
-      );
-      const time = Math.min(nextTime(cursor), session.clock.now());
-      await this.#handle(
-        /** @type {RawRow} */
-        cursor.rows.shift()
-      );
-      cursor.time = Math.max(cursor.time, time);
-      if (cursor.rows.length === 0 && cursor.time !== positions.get(cursor.name))
-        await this.#save(cursor);
-    }
-    const error = cursors.find((cursor) => cursor.error)?.error;
-    if (!error) this.completed.emit();
-    return error;
-  }
-  /** @param {Cursor} cursor */
-  async #fill(cursor) {
-    const { archive, since, after, rows, isComplete } = cursor;
-    if (rows.length > 0 || isComplete) return;
-    try {
-      const page = await archive.rawPage({ since, after, max: PAGE_ROWS }).catch(this.#base.tools.ignoreRefusal);
-      cursor.after = page?.rows.at(-1)?.id;
-      cursor.rows = page?.rows ?? [];
-      cursor.isComplete = !page || page.isComplete || cursor.after === after;
-    } catch (error) {
-      Object.assign(cursor, { error, isComplete: true });
-    }
-  }
-  /** @param {Cursor} cursor */
-  #save({ name, time }) {
-    const { vault } = this.#base;
-    return vault.locked(
-      () => vault.positions.update((all) => [...new Map(all).set(name, time)])
-    );
+  /** @param {string} domain @param {'silent' | 'slow' | undefined} state */
+  #setState(domain, state) {
+    this.#states.delete(domain);
+    if (this.#states.size >= DOMAINS_MAX) this.#states.clear();
+    if (state) this.#states.set(domain, state);
   }
 };
-var SKIPS_BEFORE_CATCH_UP = 200;
-var UNANSWERED_MAX = 53;
-var RECENT_ROWS = 20;
-var QUOTATION = /^(>[^\n]*\n+)+$/;
-function describesText(element) {
-  if (element.is("fallback", import_chunk_RJOSATGT.FALLBACK)) return element.attrs.for === import_chunk_RJOSATGT.REPLY;
-  return [import_chunk_RJOSATGT.REPLY, import_chunk_RJOSATGT.CORRECT, import_chunk_RJOSATGT.STYLING, import_chunk_RJOSATGT.EIDER_CLIENT].includes(element.getNS() ?? "");
-}
-var Receiver = class {
-  /** @type {Signal<EmptyMessageRequest>} */
-  needsEmptyMessage = new import_chunk_LGJ4LO25.Signal();
-  catchUp;
+var FALLBACK2 = "This message is encrypted with OMEMO, which your app does not support.";
+var HARMLESS = [import_chunk_HUDY23FY.RECEIPTS, import_chunk_HUDY23FY.MARKERS, import_chunk_HUDY23FY.CHAT_STATES, import_chunk_HUDY23FY.STANZA_ID, import_chunk_HUDY23FY.HINTS];
+var SMALL_GROUP = 20;
+var Sender = class {
   #base;
   #people;
   #own;
@@ -1810,209 +2758,6 @@ var Receiver = class {
     this.#people = people;
     this.#own = own;
     this.#conversations = conversations;
-    this.catchUp = new CatchUp(base, async ({ record, stanza }) => {
-      if (!record?.sender || !stanza || !isEncrypted(record, stanza)) return;
-      await conversations.note(record, stanza);
-      await this.#findKey(await this.#read(record, stanza, record.sender), SKIPPED_MAX);
-    });
-  }
-  /**
-   * It rejects only if the store or the connection fails.
-   * @param {MessageRecord} record
-   * @param {Element} stanza
-   * @param {Source} source
-   */
-  decrypt(record, stanza, source) {
-    return isEncrypted(record, stanza) ? this.#decrypt(record, stanza, source) : void 0;
-  }
-  /** @param {MessageRecord} record @param {Element} stanza @param {Source} source @returns {Promise<MessageRecord>} */
-  async #decrypt(record, stanza, source) {
-    const noted = this.#conversations.note(record, stanza);
-    if (source === "list" && record.isGroup) noted.catch(this.#base.tools.logUnexpected);
-    else await noted;
-    const sender = record.sender ?? await this.#findSender(record, source);
-    const incoming = await this.#read(record, stanza, sender ?? "");
-    const { envelope } = incoming;
-    let found = sender ? await this.#findKey(incoming, SKIPS_BEFORE_CATCH_UP) : void 0;
-    if (found === "too-far") found = await this.#findKeyLater(incoming, record, source);
-    if (record.kind !== "message" || record.content.unsupported !== "encrypted") return record;
-    if (!envelope.payload) return { ...record, kind: "other" };
-    const { device } = envelope;
-    const text = typeof found === "object" ? await decryptText(fromBase64(found.key), envelope) : void 0;
-    if (typeof found !== "object" || text === void 0) {
-      const isForThisDevice = Boolean(found) || envelope.keys.length > 0;
-      let problem = "not-for-this-device";
-      if (isForThisDevice || !device) problem = "failed";
-      return { ...record, content: { ...record.content, encryption: { device, problem } } };
-    }
-    const isKnown = !found.identity || isTrusted(deviceOf(await this.#people.get(incoming.sender), device), found.identity);
-    return withText({ ...record, sender }, stanza, text, {
-      device,
-      ...!isKnown && { problem: "untrusted" }
-    });
-  }
-  /** @param {MessageRecord} record @param {Element} stanza @param {string} sender @returns {Promise<Incoming>} */
-  async #read({ conversation, time }, stanza, sender) {
-    const { vault, session } = this.#base;
-    const keys = vault.keys.get() ?? await vault.keys.load();
-    const envelope = readEnvelope(
-      /** @type {Element} */
-      stanza.getChild("encrypted", OMEMO),
-      keys?.id
-    );
-    return {
-      name: nameOf(conversation, sender, envelope),
-      sender,
-      time: Math.min(time, session.clock.now()),
-      envelope
-    };
-  }
-  /**
-   * For a subscriber and the list, only the archive has the address behind a nickname.
-   * @param {MessageRecord} record
-   * @param {Source} source
-   */
-  async #findSender({ conversation, ids }, source) {
-    const { session, groups, tools } = this.#base;
-    const mayAsk = source === "live" || source === "list" && groups.find(conversation)?.isLocal;
-    if (!mayAsk || !session.connection || !ids.stanza) return void 0;
-    const archive = new tools.Archive(session.connection, groups, conversation);
-    const page = await archive.rawPage({ before: "", max: RECENT_ROWS }).catch(tools.ignoreRefusal);
-    return page?.rows.find(({ id }) => id === ids.stanza)?.record?.sender;
-  }
-  /** @param {Incoming} incoming @param {MessageRecord} record @param {Source} source */
-  async #findKeyLater(incoming, { conversation }, source) {
-    const { session, entries, tools } = this.#base;
-    const later = session.connected().then(async (connection) => {
-      await this.catchUp.attempted(connection);
-      return this.#findKey(incoming, SKIPPED_MAX);
-    });
-    if (source !== "list") return later;
-    later.then(
-      (found) => typeof found === "object" && entries.refresh(conversation),
-      tools.logUnexpected
-    );
-    return void 0;
-  }
-  /** @param {Incoming} incoming @param {number} skipsMax @returns {Promise<MessageKey | 'too-far' | undefined>} */
-  async #findKey(incoming, skipsMax) {
-    const { vault } = this.#base;
-    const { name, envelope } = incoming;
-    const stored = await vault.messageKeys.get(name);
-    if (stored || envelope.keys.length === 0 || !envelope.device) return stored;
-    return vault.locked(
-      async (keys) => await vault.messageKeys.get(name) ?? this.#advance(keys, incoming, skipsMax)
-    );
-  }
-  /** Needs the lock. @param {OwnKeys} keys @param {Incoming} incoming @param {number} skipsMax */
-  async #advance(keys, incoming, skipsMax) {
-    const { sender, time, envelope } = incoming;
-    const person = await this.#people.get(sender);
-    const sessions = deviceOf(person, envelope.device)?.sessions ?? [];
-    const failures = [];
-    for (const { bytes, isExchange } of envelope.keys) {
-      const message = readKeyMessage(bytes, isExchange);
-      if (!message) continue;
-      const result = decryptKey(this.#base.picomemo, keys, sessions, message, {
-        time,
-        skipsMax
-      });
-      if (typeof result === "string") {
-        failures.push(result);
-        continue;
-      }
-      const found = await this.#store(incoming, person, result);
-      if (found && message.exchange)
-        await this.#own.retirePreKey(keys, message.exchange.preKeyId);
-      return found;
-    }
-    if (failures.includes("too-far") && skipsMax < SKIPPED_MAX) return "too-far";
-    if (failures.some((failure) => failure !== "duplicate"))
-      this.needsEmptyMessage.emit({
-        person: sender,
-        device: envelope.device,
-        brokenAt: time
-      });
-    return void 0;
-  }
-  /**
-   * @param {Incoming} incoming
-   * @param {import('./trust.js').Person} person
-   * @param {import('./sessions.js').Decrypted} decrypted
-   */
-  async #store({ name, sender, envelope }, person, { key, session, sessions }) {
-    const { vault } = this.#base;
-    const { device, change } = meet(person, envelope.device, session.identity);
-    if (!device) return void 0;
-    device.sessions = sessions;
-    limitSkippedKeys(person, session);
-    await this.#people.announce(sender, change ? [change] : []);
-    const found = { key: toBase64(key), identity: session.identity };
-    const writes = [
-      () => vault.messageKeys.set(name, found),
-      () => vault.people.set(sender, person)
-    ];
-    for (const write of envelope.payload ? writes : writes.reverse()) await write();
-    if (Number(session.unanswered) >= UNANSWERED_MAX)
-      this.needsEmptyMessage.emit({ person: sender, device: device.id });
-    return found;
-  }
-};
-var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
-function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_LGJ4LO25.splitReply)(stanza, body);
-  const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
-  const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_LGJ4LO25.readPayload)((0, import_chunk_LGJ4LO25.export_xml)("message", {}, (0, import_chunk_LGJ4LO25.export_xml)("body", {}, body), elements));
-  if (payload.kind !== "message") return record;
-  return {
-    ...record,
-    ...payload,
-    content: { ...payload.content, ...splitLink(payload.content.text), encryption }
-  };
-}
-var FALLBACK2 = "This message is encrypted with OMEMO, which your app does not support.";
-var HARMLESS = [import_chunk_RJOSATGT.RECEIPTS, import_chunk_RJOSATGT.MARKERS, import_chunk_RJOSATGT.CHAT_STATES, import_chunk_RJOSATGT.STANZA_ID, import_chunk_RJOSATGT.HINTS];
-var AFFILIATIONS = ["owner", "admin", "member"];
-var SMALL_GROUP = 20;
-var LIST_REUSE_MS = 6e4;
-var REPAIR_INTERVAL_MS = 3e5;
-var EMPTY_MESSAGES_MAX = 1e3;
-var Sender = class {
-  #base;
-  #people;
-  #own;
-  #conversations;
-  /** By group, when its members' device lists were read. @type {Map<string, number>} */
-  #listsReadAt = /* @__PURE__ */ new Map();
-  /** A request that is lost returns with the device's next message. @type {Map<string, EmptyMessageRequest>} */
-  #emptyMessages = /* @__PURE__ */ new Map();
-  /**
-   * @param {import('./cipher.js').Base} base
-   * @param {import('./cipher.js').Shared} shared
-   * @param {import('./receiver.js').Receiver} receiver
-   */
-  constructor(base, { people, own, conversations }, receiver) {
-    this.#base = base;
-    this.#people = people;
-    this.#own = own;
-    this.#conversations = conversations;
-    const job = new base.tools.Job(base.session, async (connection) => {
-      if (this.#emptyMessages.size === 0) return;
-      await receiver.catchUp.attempted(connection);
-      for (const [name, request] of this.#emptyMessages) {
-        await this.#sendEmptyMessage(connection, request).catch(base.tools.ignoreRefusal);
-        if (this.#emptyMessages.get(name) === request) this.#emptyMessages.delete(name);
-      }
-    });
-    base.session.online.on(() => job.schedule());
-    receiver.needsEmptyMessage.on((request) => {
-      const name = `${request.person} ${request.device}`;
-      const isOutdated = Number(this.#emptyMessages.get(name)?.brokenAt) > (request.brokenAt ?? 0);
-      if (base.isOff || isOutdated || this.#emptyMessages.size >= EMPTY_MESSAGES_MAX) return;
-      this.#emptyMessages.set(name, request);
-      job.schedule();
-    });
   }
   /** @param {Connection} connection @param {Entry} entry */
   async mustEncrypt(connection, entry) {
@@ -2021,33 +2766,39 @@ var Sender = class {
   }
   /** @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
   async encrypt(connection, entry, isGroup) {
-    const { vault, session, tools } = this.#base;
+    const { vault, session, tools, picomemo } = this.#base;
     if (entry.retracts) return void 0;
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_LGJ4LO25.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_J6IU6K4O.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_LGJ4LO25.compose)(entry, isGroup);
+    const plain = (0, import_chunk_J6IU6K4O.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
-    const envelope = await vault.locked(async ({ id }) => {
+    const envelope = await vault.locked(async (own) => {
       const readers = await this.#learn(published);
       const leftOut = isGroup && this.#conversations.get(entry.to)?.leftOut || [];
-      const missing = this.#lacking(readers).filter((address) => !leftOut.includes(address));
+      const missing = this.#lacking(readers).map(({ address }) => address).filter((address) => !leftOut.includes(address));
       if (missing.length > 0)
         throw new tools.ChatError(
           "missing-keys",
           `There are no trusted keys for ${missing.join(", ")}.`
         );
+      const now = session.clock.now();
       const keys = readers.flatMap(
-        ({ recipients, started }) => recipients.map((device) => this.#encryptFor(device, started.get(device.id), key))
+        ({ recipients, started }) => recipients.map(
+          (device) => encryptFor(picomemo, own, device, key, {
+            started: started.get(device.id),
+            now
+          })
+        )
       );
-      const sealed = { device: id, iv, payload, keys };
+      const sealed = { device: own.id, iv, payload, keys };
       const advanced = readers.filter(({ recipients }) => recipients.length > 0);
       await settled([
         ...advanced.map(({ address, person }) => vault.people.set(address, person)),
@@ -2057,12 +2808,13 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_LGJ4LO25.export_xml)(
+    return (0, import_chunk_J6IU6K4O.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
-      (0, import_chunk_LGJ4LO25.export_xml)("encryption", { xmlns: import_chunk_RJOSATGT.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_LGJ4LO25.export_xml)("body", {}, FALLBACK2),
+      entry.url && entry.file && await writeDetails(entry.url, entry.file),
+      (0, import_chunk_J6IU6K4O.export_xml)("encryption", { xmlns: import_chunk_HUDY23FY.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_J6IU6K4O.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -2075,10 +2827,10 @@ var Sender = class {
   #refusal(reason) {
     return new this.#base.tools.ChatError("cannot-encrypt", reason);
   }
-  /** @param {{address: string, recipients: KnownDevice[]}[]} readers */
+  /** @param {(Published & {recipients: KnownDevice[]})[]} readers */
   #lacking(readers) {
-    const others = readers.filter(({ address }) => address !== this.#base.session.account);
-    return others.flatMap(({ address, recipients }) => recipients.length > 0 ? [] : address);
+    const { account } = this.#base.session;
+    return readers.filter(({ address, recipients }) => address !== account && recipients.length === 0).map(({ address, isUnreachable }) => ({ address, isUnreachable }));
   }
   /** Needs the lock. @param {Published[]} published */
   #learn(published) {
@@ -2089,108 +2841,22 @@ var Sender = class {
   /** @param {Connection} connection @param {string} address */
   async #lookUp(connection, address) {
     const keys = await this.#own.ready(connection);
-    const addresses = [
-      .../* @__PURE__ */ new Set([connection.account, ...await this.#readersOf(connection, address)])
-    ];
-    const age = performance.now() - (this.#listsReadAt.get(address) ?? -Infinity);
-    const keepsList = addresses.length > SMALL_GROUP && age < LIST_REUSE_MS;
-    const published = await Promise.all(
+    const addresses = await audienceOf(this.#base, connection, address);
+    const keepsList = addresses.length > SMALL_GROUP;
+    return Promise.all(
       addresses.map((one) => this.#people.lookUp(connection, keys, one, { keepsList }))
-    );
-    if (!keepsList && addresses.length > SMALL_GROUP)
-      this.#listsReadAt.set(address, performance.now());
-    return published;
-  }
-  /**
-   * A group is asked for each message, so that a removed member gets no key.
-   * @param {Connection} connection
-   * @param {string} address
-   */
-  async #readersOf(connection, address) {
-    if ((0, import_chunk_LGJ4LO25.resourceOf)(address))
-      throw this.#refusal("Private messages through a group cannot be encrypted.");
-    const { groups, tools } = this.#base;
-    const group = groups.find(address);
-    if (!group) return [address];
-    await group.ready(connection);
-    if (!canEncrypt(group))
-      throw this.#refusal(
-        "Only a private group that shows its members' addresses can be encrypted."
-      );
-    const lists = AFFILIATIONS.map(
-      (affiliation) => connection.request("get", (0, import_chunk_LGJ4LO25.adminQuery)({ affiliation }), address)
-    );
-    const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
-    if (!results) throw this.#refusal("The group does not show its members to this user.");
-    const items = results.flatMap((list) => list?.getChildren("item") ?? []);
-    return items.map(({ attrs }) => (0, import_chunk_LGJ4LO25.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
-  }
-  /**
-   * Advances the device's session.
-   * @param {KnownDevice} device
-   * @param {RatchetSession | undefined} started
-   * @param {Uint8Array} key
-   */
-  #encryptFor(device, started, key) {
-    const { picomemo, session } = this.#base;
-    if (started && !sendingSession(device, session.clock.now())) addSession(device, started);
-    const current = (
-      /** @type {RatchetSession} */
-      device.sessions.find(({ identity }) => identity === device.identity)
-    );
-    return { device: device.id, ...encryptKey(picomemo, current, key) };
-  }
-  /** @param {Connection} connection @param {EmptyMessageRequest} request */
-  async #sendEmptyMessage(connection, { person: address, device: id, brokenAt }) {
-    const { vault, session } = this.#base;
-    const isDue = (device) => {
-      const [current] = device?.sessions ?? [];
-      if (brokenAt === void 0) return Number(current?.unanswered) >= UNANSWERED_MAX;
-      return brokenAt >= (current?.time ?? 0) && session.clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS;
-    };
-    if ((0, import_chunk_LGJ4LO25.resourceOf)(address) || !isDue(deviceOf(await this.#people.get(address), id))) return;
-    const keys = await this.#own.ready(connection);
-    const published = await this.#people.lookUp(connection, keys, address, {
-      readsAll: brokenAt !== void 0
-    });
-    const { key, iv } = await encryptText("");
-    const encrypted = await vault.locked(async () => {
-      const { person, recipients } = await this.#people.learn(published);
-      const device = recipients.find((one) => one.id === id);
-      const started = published.started.get(id);
-      if (!device || !isDue(device)) return void 0;
-      if (brokenAt !== void 0) {
-        if (!started) return void 0;
-        addSession(device, started);
-        device.repairedAt = session.clock.now();
-      }
-      const result = this.#encryptFor(device, started, key);
-      await vault.people.set(address, person);
-      return result;
-    });
-    if (!encrypted) return;
-    const envelope = writeEnvelope({ device: keys.id, iv, keys: [encrypted] });
-    connection.send(
-      (0, import_chunk_LGJ4LO25.export_xml)(
-        "message",
-        { to: address, type: "chat", id: (0, import_chunk_LGJ4LO25.randomId)() },
-        envelope,
-        (0, import_chunk_LGJ4LO25.export_xml)("store", { xmlns: import_chunk_RJOSATGT.HINTS })
-      )
     );
   }
 };
-function addSession(device, session) {
-  device.sessions = withSession(device.sessions, {
-    ...session,
-    time: Math.max(session.time, device.sessions[0]?.time ?? 0)
-  });
-}
 async function settled(work) {
   await Promise.allSettled(work);
   return Promise.all(work);
 }
 var MESSAGE_KEYS_PER_PART = 4e3;
+async function erase(value) {
+  const stored = await value.load().catch(() => true);
+  if (stored && stored.length !== 0) await value.erase();
+}
 var Table = class {
   #storage;
   #name;
@@ -2214,15 +2880,40 @@ var Table = class {
       (entries) => [...entries.filter(([one]) => one !== key), entry].slice(-this.#entriesMax)
     );
   }
+  async entries() {
+    return (await Promise.all(this.#allParts().map((part) => part.load()))).flat();
+  }
+  /** Returns how many it has added. They count as older than the others, and replace none. @param {[string, T][]} entries */
+  async addMissing(entries) {
+    const byPart = this.#allParts().map(() => []);
+    for (const entry of entries) byPart[this.#numberOf(entry[0])].push(entry);
+    let count = 0;
+    for (const [number, offered] of byPart.entries()) {
+      if (offered.length === 0) continue;
+      await this.#part(number).update((stored) => {
+        const known = new Set(stored.map(([key]) => key));
+        const merged = [...offered.filter(([key]) => !known.has(key)), ...stored].slice(
+          -this.#entriesMax
+        );
+        count += merged.length - stored.length;
+        return merged;
+      });
+    }
+    return count;
+  }
   async clear() {
-    const parts = Array.from({ length: this.#parts }, (_, number) => this.#part(number));
-    await Promise.all(
-      parts.map(async (part) => (await part.load()).length > 0 && part.clear())
-    );
+    await Promise.all(this.#allParts().map(erase));
+  }
+  #allParts() {
+    return Array.from({ length: this.#parts }, (_, number) => this.#part(number));
+  }
+  /** @param {string} key */
+  #numberOf(key) {
+    return (0, import_chunk_J6IU6K4O.sha256)((0, import_chunk_J6IU6K4O.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
-    return this.#part((0, import_chunk_LGJ4LO25.sha256)((0, import_chunk_LGJ4LO25.utf8)(key))[0] % this.#parts);
+    return this.#part(this.#numberOf(key));
   }
   /** @param {number} number */
   #part(number) {
@@ -2233,25 +2924,48 @@ var Table = class {
     );
   }
 };
-async function openVault(session, { ChatError }) {
+async function openVault(session, { ChatError }, onFailure) {
   const { storage } = session;
-  const [keys, conversations, notices] = await Promise.all([
-    storage.add(
+  async function follow(name, empty, { isReplaceable }) {
+    const value = storage.value(name, empty);
+    try {
+      if (isReplaceable)
+        await value.load().catch((error) => error instanceof SyntaxError ? value.erase() : void 0);
+      return await storage.add(name, empty);
+    } catch (error) {
+      onFailure(error);
+      return value;
+    }
+  }
+  const [keys, conversations, notices, revision] = await Promise.all([
+    follow(
       "omemo/keys",
       /** @type {OwnKeys | null} */
-      null
+      null,
+      { isReplaceable: false }
     ),
-    storage.add(
+    follow(
       "omemo/conversations",
       /** @type {StoredConversation[]} */
-      []
+      [],
+      {
+        isReplaceable: true
+      }
     ),
-    storage.add(
+    follow(
       "omemo/notices",
       /** @type {DeviceNotice[]} */
-      []
-    )
+      [],
+      { isReplaceable: true }
+    ),
+    // It changes when messages that were read before would now read differently.
+    follow("omemo/revision", 0, { isReplaceable: true })
   ]);
+  const transfers = storage.value(
+    "omemo/transfers",
+    /** @type {{name: string, link?: string}[]} */
+    []
+  );
   const positions = storage.value(
     "omemo/positions",
     /** @type {[string, number][]} */
@@ -2259,18 +2973,23 @@ async function openVault(session, { ChatError }) {
   );
   const people = new Table(storage, "omemo/people", 64);
   const messageKeys = new Table(storage, "omemo/messages", 256, MESSAGE_KEYS_PER_PART);
-  const inTurn = (0, import_chunk_RJOSATGT.serial)();
+  const deleted = () => new ChatError("closed", "The keys of this device have been deleted.");
+  const inTurn = (0, import_chunk_HUDY23FY.serial)();
   const exclusively = (work) => inTurn(() => storage.lock("omemo", work));
   session.savers.push(() => inTurn(async () => {
   }));
+  let hasHadKeys = Boolean(keys.get());
+  keys.subscribe((own) => hasHadKeys ||= Boolean(own));
   async function clearSessions() {
-    await Promise.all([people.clear(), messageKeys.clear(), positions.clear()]);
+    await Promise.all([people.clear(), erase(positions)]);
   }
   return {
     keys,
     conversations,
     notices,
     positions,
+    revision,
+    transfers,
     people,
     messageKeys,
     /**
@@ -2281,9 +3000,14 @@ async function openVault(session, { ChatError }) {
     locked: (work) => exclusively(async () => {
       session.assertRunning();
       const own = await keys.load();
-      if (!own)
-        throw new ChatError("closed", "The keys of this device have been deleted.");
+      if (!own) throw deleted();
       return work(own);
+    }),
+    /** For a write that needs no keys, but must not follow another tab's logout. @param {() => Promise<void>} work */
+    unlessCleared: (work) => exclusively(async () => {
+      session.assertRunning();
+      if (hasHadKeys && await keys.load().catch(() => true) === null) throw deleted();
+      await work();
     }),
     /** Returns the keys, which can be those that another tab has created meanwhile. @param {() => OwnKeys} generate */
     create: (generate) => exclusively(async () => {
@@ -2296,20 +3020,25 @@ async function openVault(session, { ChatError }) {
       return created;
     }),
     clear: () => exclusively(async () => {
-      await keys.clear();
-      await Promise.all([clearSessions(), conversations.clear(), notices.clear()]);
+      await Promise.all([messageKeys.clear(), erase(transfers)]);
+      await erase(keys);
+      hasHadKeys = false;
+      await Promise.all([
+        clearSessions(),
+        ...[conversations, notices, revision].map(erase)
+      ]);
     })
   };
 }
 async function features() {
-  const names = [...import_chunk_LGJ4LO25.OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
+  const names = [...import_chunk_J6IU6K4O.OWN_FEATURES.names, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_LGJ4LO25.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_J6IU6K4O.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
-async function assemble({ session, groups, entries }, tools, isOff) {
+async function openBase({ session, groups, entries, contacts }, tools, isOff) {
   if (!globalThis.WebAssembly || !crypto.subtle) {
     throw new tools.ChatError(
       "unsupported",
@@ -2322,30 +3051,69 @@ async function assemble({ session, groups, entries }, tools, isOff) {
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const [picomemo, vault] = await Promise.all([Picomemo.load(), openVault(session, tools)]);
-  const base = {
-    session,
-    groups,
-    entries,
+  const problem = new import_chunk_J6IU6K4O.Value(
+    /** @type {Reason | undefined} */
+    void 0
+  );
+  const report = (error) => problem.set(
+    error ? { code: "cannot-encrypt", message: `Encryption has failed. ${error}` } : void 0
+  );
+  let loadError;
+  function onFailure(error) {
+    loadError = error;
+    report(error);
+  }
+  function assertLoaded() {
+    if (loadError) throw new tools.ChatError("cannot-encrypt", `${loadError}`);
+  }
+  const [picomemo, vault] = await Promise.all([
+    Picomemo.load().catch((error) => {
+      onFailure(error);
+      return new Picomemo();
+    }),
+    openVault(session, tools, onFailure)
+  ]);
+  const resources = {
     tools,
     picomemo,
     vault,
     directory: new Directory(tools),
-    isOff
+    remoteServers: new RemoteServers(),
+    isOff,
+    report,
+    assertLoaded
   };
+  return { session, groups, entries, contacts, problem, ...resources };
+}
+function followRevisions({ feed, entries }, { vault }) {
+  vault.revision.subscribe((revision) => {
+    if (revision === 0) return;
+    feed.keysChanged.emit();
+    for (const [address, { latest }] of entries.all ?? [])
+      if (latest?.kind === "message" && latest.content.encryption) entries.refresh(address);
+  });
+}
+async function assemble(parts, tools, isOff) {
+  const base = await openBase(parts, tools, isOff);
   const shared = {
     people: new People(base),
     own: new OwnDevice(base),
-    conversations: new Conversations(base)
+    conversations: new Conversations(base),
+    history: new History(base)
   };
   const { own, conversations } = shared;
-  await own.open();
+  await own.open().catch(base.report);
   const receiver = new Receiver(base, shared);
-  const sender = new Sender(base, shared, receiver);
-  receiver.catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
+  const sender = new Sender(base, shared);
+  const emptyMessages = new EmptyMessages(base, shared, receiver);
+  const { catchUp } = receiver;
+  const usage = new Usage(base, shared, emptyMessages, catchUp);
+  catchUp.completed.on(() => own.deleteOldKeys().catch(tools.logUnexpected));
+  followRevisions(parts, base);
   const cipher = {
     features: await features(),
     isEncrypted: (address) => conversations.isEncrypted(address),
+    wasEncrypted: async (connection, address) => Boolean(conversations.get(address)) || conversations.isEncryptedByNow(connection, address),
     decrypt: (record, stanza, source) => receiver.decrypt(record, stanza, source),
     encrypt: (connection, entry, isGroup) => sender.encrypt(connection, entry, isGroup),
     encryptFile: async (connection, entry, file) => await sender.mustEncrypt(connection, entry) ? encryptFile(file, entry.file?.name) : void 0,
@@ -2353,9 +3121,9 @@ async function assemble({ session, groups, entries }, tools, isOff) {
       throw new tools.ChatError("upload-failed", "The file cannot be decrypted.");
     }),
     withdraw: () => own.withdraw(),
-    clear: vault.clear
+    clear: base.vault.clear
   };
-  return { ...base, ...shared, sender, cipher };
+  return { ...base, ...shared, sender, emptyMessages, catchUp, usage, cipher };
 }
 var CHOICES = ["trusted", "verified", "distrusted"];
 function omemo({ isOff = false } = {}) {
@@ -2363,17 +3131,25 @@ function omemo({ isOff = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_LGJ4LO25.Value(
+  device = new import_chunk_J6IU6K4O.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_LGJ4LO25.Value(
+  conversations = new import_chunk_J6IU6K4O.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_LGJ4LO25.Value(
+  notices = new import_chunk_J6IU6K4O.Value(
     /** @type {api.DeviceNotice[]} */
     []
+  );
+  problem = new import_chunk_J6IU6K4O.Value(
+    /** @type {ReturnType<api.Omemo['problem']['get']>} */
+    void 0
+  );
+  incomingHistory = new import_chunk_J6IU6K4O.Value(
+    /** @type {api.HistoryTransfer | undefined} */
+    void 0
   );
   #isOff;
   #isAttached = false;
@@ -2392,9 +3168,11 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "Each client needs its own omemo().");
     this.#isAttached = true;
     this.#provide(assemble(parts, tools, this.#isOff));
-    const { own, vault, cipher } = await this.#parts;
+    const { own, vault, cipher, problem, history } = await this.#parts;
     const publish = () => {
       this.device.set(own.published.get());
+      this.problem.set(problem.get());
+      this.incomingHistory.set(history.incoming.get());
       this.notices.set(vault.notices.get());
       this.conversations.set(
         vault.conversations.get().map(({ address, leftOut }) => ({
@@ -2404,7 +3182,13 @@ var Omemo = class {
         }))
       );
     };
-    for (const { subscribe } of [own.published, vault.notices, vault.conversations])
+    for (const { subscribe } of [
+      own.published,
+      vault.notices,
+      vault.conversations,
+      problem,
+      history.incoming
+    ])
       subscribe(publish);
     publish();
     return cipher;
@@ -2416,26 +3200,30 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.change((0, import_chunk_LGJ4LO25.normalise)(conversation), () => ({
+    await conversations.change((0, import_chunk_J6IU6K4O.normalise)(conversation), () => ({
       isEncrypted: isEncrypted2,
       offAt: session.clock.now()
     }));
   }
   /** @param {string} conversation */
   async withoutKeys(conversation) {
+    return (await this.missingKeys(conversation)).map(({ address }) => address);
+  }
+  /** @param {string} conversation */
+  async missingKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.withoutKeys(await session.connected(), (0, import_chunk_LGJ4LO25.normalise)(conversation));
+    return sender.withoutKeys(await session.connected(), (0, import_chunk_J6IU6K4O.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_LGJ4LO25.normalise);
-    await conversations.change((0, import_chunk_LGJ4LO25.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_J6IU6K4O.normalise);
+    await conversations.change((0, import_chunk_J6IU6K4O.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
+    const address = (0, import_chunk_J6IU6K4O.bare)((0, import_chunk_J6IU6K4O.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -2444,14 +3232,52 @@ var Omemo = class {
     const others = person.devices.filter(
       (device) => published.listed.includes(device.id) || !device.published
     );
-    const self = address === session.account && own.published.get();
-    const first = self ? [{ ...self, trust: "verified", isThisDevice: true }] : [];
-    return [...first, ...others.map(describeDevice)];
+    if (address !== session.account) return others.map(describeDevice);
+    const records = await readUsage(connection);
+    const described = others.map((device) => {
+      const { name, used = 0 } = records.get(device.id) ?? {};
+      const lastUsed = Math.max(used, device.heardAt ?? 0) || void 0;
+      return {
+        ...describeDevice(device),
+        name: name ?? device.app,
+        lastUsed,
+        takesHistory: Boolean(name)
+      };
+    });
+    const self = own.published.get();
+    if (!self) return described;
+    const usage = { name: records.get(self.id)?.name, lastUsed: session.clock.now() };
+    return [
+      { ...self, ...usage, trust: (
+        /** @type {const} */
+        "verified"
+      ), isThisDevice: true },
+      ...described
+    ];
+  }
+  /** @type {api.Omemo['sendHistory']} */
+  async sendHistory(device) {
+    const { session, history, emptyMessages, catchUp } = await this.#parts;
+    const connection = await session.connected();
+    await catchUp.attempted(connection);
+    await history.send(connection, emptyMessages, device);
+  }
+  async exportHistory() {
+    const { session, history, catchUp, tools } = await this.#parts;
+    if (session.connection)
+      await catchUp.attempted(session.connection).catch(tools.logUnexpected);
+    return history.export();
+  }
+  /** @param {Blob} file */
+  async importHistory(file) {
+    const { session, history, own, vault } = await this.#parts;
+    if (!vault.keys.get()) await own.ready(await session.connected());
+    return history.import(file);
   }
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
+    const address = (0, import_chunk_J6IU6K4O.bare)((0, import_chunk_J6IU6K4O.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async () => {
@@ -2469,21 +3295,23 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_LGJ4LO25.bare)((0, import_chunk_LGJ4LO25.normalise)(given));
+    const address = (0, import_chunk_J6IU6K4O.bare)((0, import_chunk_J6IU6K4O.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }
-  /** @param {string} url @param {{signal?: AbortSignal}} options */
-  async download(url, { signal } = {}) {
+  /** @param {string} url @param {api.DownloadOptions} options */
+  async download(url, { signal, onProgress } = {}) {
     const { session, tools } = await this.#parts;
-    return download(url, { rewrite: session.options.rewriteUploadUrl, signal }).catch(
-      (error) => {
-        throw new tools.ChatError(
-          "download-failed",
-          `The file cannot be downloaded or decrypted. ${error.message}`
-        );
-      }
-    );
+    return download(url, {
+      rewrite: session.options.rewriteUploadUrl,
+      signal,
+      onProgress
+    }).catch((error) => {
+      throw new tools.ChatError(
+        "download-failed",
+        `The file cannot be downloaded or decrypted. ${error.message}`
+      );
+    });
   }
 };
 /*! Parts of @noble/ciphers (MIT); see LICENSES. Generated by web/bundle/build. */

@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_LGJ4LO25_exports = {};
-__export(chunk_LGJ4LO25_exports, {
+var chunk_J6IU6K4O_exports = {};
+__export(chunk_J6IU6K4O_exports, {
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
   OWN_FEATURES: () => OWN_FEATURES,
@@ -75,15 +75,15 @@ __export(chunk_LGJ4LO25_exports, {
   webUrlOf: () => webUrlOf,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_LGJ4LO25_exports);
-var import_chunk_RJOSATGT = require("./chunk-RJOSATGT.js");
+module.exports = __toCommonJS(chunk_J6IU6K4O_exports);
+var import_chunk_HUDY23FY = require("./chunk-HUDY23FY.js");
 var bare = (address) => address.split("/")[0];
 var userOf = (address) => address.split("@")[0];
 var domainOf = (address) => bare(address).replace(/.*@/, "");
 var resourceOf = (address) => address.slice(bare(address).length + 1) || void 0;
 function normalise(address) {
   if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address))
-    throw (0, import_chunk_RJOSATGT.invalid)(`"${address}" is not an address.`);
+    throw (0, import_chunk_HUDY23FY.invalid)(`"${address}" is not an address.`);
   return bare(address).normalize("NFKC").toLowerCase().replace(/\.$/, "") + address.slice(bare(address).length);
 }
 var Signal = class {
@@ -949,35 +949,35 @@ function infoOf(file) {
   };
 }
 function writeFile(url, file) {
-  const link = export_xml("x", { xmlns: import_chunk_RJOSATGT.OOB }, export_xml("url", {}, url));
+  const link = export_xml("x", { xmlns: import_chunk_HUDY23FY.OOB }, export_xml("url", {}, url));
   if (!file) return link;
   const fields = Object.entries(infoOf(file)).map(([name, value]) => {
-    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_RJOSATGT.FILE_METADATA } : {};
+    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_HUDY23FY.FILE_METADATA } : {};
     return export_xml(name === "type" ? "media-type" : name, namespace, `${value}`);
   });
-  const data = { xmlns: import_chunk_RJOSATGT.REFERENCE, type: "data" };
+  const data = { xmlns: import_chunk_HUDY23FY.REFERENCE, type: "data" };
   const sources = export_xml("sources", {}, export_xml("reference", { ...data, uri: url }));
   const share = export_xml(
     "media-sharing",
-    { xmlns: import_chunk_RJOSATGT.MEDIA_SHARING },
-    export_xml("file", { xmlns: import_chunk_RJOSATGT.JINGLE_FILE }, fields),
+    { xmlns: import_chunk_HUDY23FY.MEDIA_SHARING },
+    export_xml("file", { xmlns: import_chunk_HUDY23FY.JINGLE_FILE }, fields),
     sources
   );
   return [link, export_xml("reference", data, share)];
 }
 function readFiles(stanza) {
-  const references = stanza.getChildren("reference", import_chunk_RJOSATGT.REFERENCE);
+  const references = stanza.getChildren("reference", import_chunk_HUDY23FY.REFERENCE);
   const shares = [
-    ...stanza.getChildren("file-sharing", import_chunk_RJOSATGT.FILE_SHARING),
+    ...stanza.getChildren("file-sharing", import_chunk_HUDY23FY.FILE_SHARING),
     ...references.flatMap(
-      (reference) => reference.getChildren("media-sharing", import_chunk_RJOSATGT.MEDIA_SHARING)
+      (reference) => reference.getChildren("media-sharing", import_chunk_HUDY23FY.MEDIA_SHARING)
     )
   ].map((share) => ({
     id: share.attrs.id,
     metadata: share.getChild("file"),
     url: urlIn(share.getChild("sources"))
   }));
-  const links = stanza.getChildren("x", import_chunk_RJOSATGT.OOB).map((link) => link.getChildText("url"));
+  const links = stanza.getChildren("x", import_chunk_HUDY23FY.OOB).map((link) => link.getChildText("url"));
   const attached = readSources(stanza)?.urls.map(({ url }) => url) ?? [];
   for (const url of [...links, ...attached].filter(isWebUrl).slice(0, FILES_MAX)) {
     if (shares.some((share) => share.url === url)) continue;
@@ -994,8 +994,8 @@ function readFiles(stanza) {
   };
 }
 function readSources(stanza) {
-  const id = stanza.getChild("attach-to", import_chunk_RJOSATGT.ATTACH)?.attrs.id;
-  const all = stanza.getChildren("sources", import_chunk_RJOSATGT.FILE_SHARING).slice(0, FILES_MAX);
+  const id = stanza.getChild("attach-to", import_chunk_HUDY23FY.ATTACH)?.attrs.id;
+  const all = stanza.getChildren("sources", import_chunk_HUDY23FY.FILE_SHARING).slice(0, FILES_MAX);
   const urls = all.flatMap((sources) => {
     const url = urlIn(sources);
     return url ? { file: sources.attrs.id, url } : [];
@@ -1013,8 +1013,8 @@ function withSources({ file: first, moreFiles = [], fileIds = [] }, { urls }) {
 }
 function withoutLinks(stanza, text, { file, moreFiles = [] }) {
   if (!file?.url) return text;
-  const fallback = stanza.getChildren("fallback", import_chunk_RJOSATGT.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_RJOSATGT.FILE_SHARING);
-  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_RJOSATGT.STICKERS))
+  const fallback = stanza.getChildren("fallback", import_chunk_HUDY23FY.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_HUDY23FY.FILE_SHARING);
+  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_HUDY23FY.STICKERS))
     return "";
   return [file, ...moreFiles].reduceRight(
     (rest, { url }) => url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest,
@@ -1058,7 +1058,7 @@ var NEEDS = {
 };
 function checkPlatform(Socket) {
   if (!Socket && !globalThis.WebSocket) {
-    throw new import_chunk_RJOSATGT.ChatError(
+    throw new import_chunk_HUDY23FY.ChatError(
       "invalid",
       "Pass the option WebSocket, for example from the package ws."
     );
@@ -1071,7 +1071,7 @@ function checkPlatform(Socket) {
   const missing = Object.entries(NEEDS).filter(([path]) => typeof find(path) !== "function");
   if (missing.length === 0) return;
   const advice = new Set(missing.map(([, text]) => text).filter(Boolean));
-  throw new import_chunk_RJOSATGT.ChatError(
+  throw new import_chunk_HUDY23FY.ChatError(
     "unsupported",
     [`This platform lacks ${missing.map(([path]) => path).join(", ")}.`, ...advice].join(" ")
   );
@@ -1107,14 +1107,14 @@ var serialise = (element) => String(element).replace(FORBIDDEN_CHARACTERS, " ");
 var isTrue = (value) => value === "true" || value === "1";
 var fromBase64 = (text) => fromBinary(atob(text));
 function fieldOf(parent, name) {
-  const fields = parent?.getChildren("x", import_chunk_RJOSATGT.FORMS).flatMap((one) => one.getChildren("field"));
+  const fields = parent?.getChildren("x", import_chunk_HUDY23FY.FORMS).flatMap((one) => one.getChildren("field"));
   return fields?.find(({ attrs }) => attrs.var === name)?.getChildText("value");
 }
 var valuesOf = (values) => [values].flat().map((value) => export_xml("value", {}, value));
 function form(fields) {
   return export_xml(
     "x",
-    { xmlns: import_chunk_RJOSATGT.FORMS, type: "submit" },
+    { xmlns: import_chunk_HUDY23FY.FORMS, type: "submit" },
     Object.entries(fields).map(
       ([name, value]) => value !== void 0 && export_xml("field", { var: name }, valuesOf(value))
     )
@@ -1123,9 +1123,9 @@ function form(fields) {
 function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
   const names = [name, ...Object.keys(attrs).filter((key) => key !== "xml:lang")];
   if (!names.every((one) => NAME.test(one)))
-    throw (0, import_chunk_RJOSATGT.invalid)(`<${name}> has an invalid name or attribute name.`);
-  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_RJOSATGT.invalid)(`<${name}> needs an xmlns attribute.`);
-  if (depth > DEPTH_MAX) throw (0, import_chunk_RJOSATGT.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
+    throw (0, import_chunk_HUDY23FY.invalid)(`<${name}> has an invalid name or attribute name.`);
+  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_HUDY23FY.invalid)(`<${name}> needs an xmlns attribute.`);
+  if (depth > DEPTH_MAX) throw (0, import_chunk_HUDY23FY.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
   return export_xml(
     name,
     { ...attrs },
@@ -1139,32 +1139,59 @@ function toPlain({ name, attrs, children }) {
     children: children.map((child) => typeof child === "string" ? child : toPlain(child))
   };
 }
+var pubsub = (...children) => export_xml("pubsub", { xmlns: import_chunk_HUDY23FY.PUBSUB }, children);
+function eventOf(stanza, node) {
+  const items = stanza.getChild("event", import_chunk_HUDY23FY.EVENT)?.getChild("items");
+  return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
+}
+async function itemsOf(request) {
+  return (await request.catch(import_chunk_HUDY23FY.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
+}
+async function readPrivate(connection, node, id) {
+  const items = await itemsOf(
+    connection.request("get", pubsub(export_xml("items", { node }, export_xml("item", { id }))))
+  );
+  return items.find(({ attrs }) => attrs.id === id);
+}
+async function publishPrivate(connection, node, item) {
+  const options = form({
+    FORM_TYPE: `${import_chunk_HUDY23FY.PUBSUB}#publish-options`,
+    "pubsub#persist_items": "true",
+    "pubsub#max_items": "max",
+    "pubsub#send_last_published_item": "never",
+    "pubsub#access_model": "whitelist"
+  });
+  await connection.request(
+    "set",
+    pubsub(export_xml("publish", { node }, item), export_xml("publish-options", {}, options))
+  );
+}
 var FEATURES = [
-  import_chunk_RJOSATGT.CAPS,
-  import_chunk_RJOSATGT.CHAT_STATES,
-  import_chunk_RJOSATGT.CORRECT,
-  import_chunk_RJOSATGT.DIRECT_INVITATION,
-  import_chunk_RJOSATGT.DISCO_INFO,
-  import_chunk_RJOSATGT.MARKERS,
-  import_chunk_RJOSATGT.MUC,
-  import_chunk_RJOSATGT.PING,
-  import_chunk_RJOSATGT.REACTIONS,
-  import_chunk_RJOSATGT.RECEIPTS,
-  import_chunk_RJOSATGT.REPLY,
-  import_chunk_RJOSATGT.RETRACT,
-  `${import_chunk_RJOSATGT.BOOKMARKS}+notify`,
-  `${import_chunk_RJOSATGT.DISPLAYED}+notify`
+  import_chunk_HUDY23FY.CAPS,
+  import_chunk_HUDY23FY.CHAT_STATES,
+  import_chunk_HUDY23FY.CORRECT,
+  import_chunk_HUDY23FY.DIRECT_INVITATION,
+  import_chunk_HUDY23FY.DISCO_INFO,
+  import_chunk_HUDY23FY.MARKERS,
+  import_chunk_HUDY23FY.MUC,
+  import_chunk_HUDY23FY.PING,
+  import_chunk_HUDY23FY.REACTIONS,
+  import_chunk_HUDY23FY.RECEIPTS,
+  import_chunk_HUDY23FY.REPLY,
+  import_chunk_HUDY23FY.RETRACT,
+  `${import_chunk_HUDY23FY.BOOKMARKS}+notify`,
+  `${import_chunk_HUDY23FY.DISPLAYED}+notify`
 ].sort();
 var FEATURES_HASH = "6St0Tc0r8hZ28cB1e4Z5yc7L2TA=";
 var OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
-var capabilities = ({ hash } = OWN_FEATURES) => export_xml("c", { xmlns: import_chunk_RJOSATGT.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+var capabilities = ({ hash } = OWN_FEATURES) => export_xml("c", { xmlns: import_chunk_HUDY23FY.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
 function answerTo(request, account, features = OWN_FEATURES) {
   const { id, from } = request.attrs;
-  const query = request.getChild("query", import_chunk_RJOSATGT.DISCO_INFO);
+  const query = request.getChild("query", import_chunk_HUDY23FY.DISCO_INFO);
   const namespace = request.getChildElements()[0]?.getNS();
-  const isPush = (from ?? account) === account && (namespace === import_chunk_RJOSATGT.ROSTER || namespace === import_chunk_RJOSATGT.BLOCKING);
-  if (!query && !isPush && namespace !== import_chunk_RJOSATGT.PING) {
-    const condition = export_xml("service-unavailable", { xmlns: import_chunk_RJOSATGT.STANZA_ERRORS });
+  const isPush = (from ?? account) === account && (namespace === import_chunk_HUDY23FY.ROSTER || namespace === import_chunk_HUDY23FY.BLOCKING);
+  if (!query && !isPush && namespace !== import_chunk_HUDY23FY.PING) {
+    const condition = export_xml("service-unavailable", { xmlns: import_chunk_HUDY23FY.STANZA_ERRORS });
     return export_xml(
       "iq",
       { type: "error", id, to: from },
@@ -1173,14 +1200,14 @@ function answerTo(request, account, features = OWN_FEATURES) {
   }
   const info = query && export_xml(
     "query",
-    { xmlns: import_chunk_RJOSATGT.DISCO_INFO, node: query.attrs.node },
+    { xmlns: import_chunk_HUDY23FY.DISCO_INFO, node: query.attrs.node },
     export_xml("identity", { category: "client", type: "web" }),
     features.names.map((feature) => export_xml("feature", { var: feature }))
   );
   return export_xml("iq", { type: "result", id, to: from }, info);
 }
 async function describe(connection, address) {
-  const info = await connection.request("get", export_xml("query", { xmlns: import_chunk_RJOSATGT.DISCO_INFO }), address);
+  const info = await connection.request("get", export_xml("query", { xmlns: import_chunk_HUDY23FY.DISCO_INFO }), address);
   const identities = info?.getChildren("identity") ?? [];
   return {
     address,
@@ -1193,7 +1220,7 @@ async function describe(connection, address) {
 }
 async function findServices(connection) {
   const host = domainOf(connection.account);
-  const items = await connection.request("get", export_xml("query", { xmlns: import_chunk_RJOSATGT.DISCO_ITEMS }), host);
+  const items = await connection.request("get", export_xml("query", { xmlns: import_chunk_HUDY23FY.DISCO_ITEMS }), host);
   const addresses = items?.getChildren("item").flatMap(({ attrs }) => attrs.jid?.endsWith(`.${host}`) ? attrs.jid : []) ?? [];
   const services = await Promise.all(
     addresses.map(
@@ -1808,7 +1835,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   return mentions.map(({ address, nickname, start, end }) => {
     const uri = `xmpp:${encodeURI(address ?? `${to}/${nickname}`).replace(/[?#]/g, encodeURIComponent)}`;
     return export_xml("reference", {
-      xmlns: import_chunk_RJOSATGT.REFERENCE,
+      xmlns: import_chunk_HUDY23FY.REFERENCE,
       type: "mention",
       uri,
       begin: offset(start),
@@ -1817,7 +1844,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   });
 }
 function readMentions(stanza, body, text, skipped) {
-  const references = stanza.getChildren("reference", import_chunk_RJOSATGT.REFERENCE).slice(0, MENTIONS_MAX);
+  const references = stanza.getChildren("reference", import_chunk_HUDY23FY.REFERENCE).slice(0, MENTIONS_MAX);
   const characters = references.length ? [...body] : [];
   const indexAt = (offset) => characters.slice(0, Number(offset)).join("").length - skipped;
   const mentions = [];
@@ -1856,21 +1883,21 @@ function compose(entry, isGroup) {
     "message",
     { to, id, type: isGroup ? "groupchat" : "chat" },
     payload(entry, isGroup),
-    resourceOf(to) && export_xml("x", { xmlns: import_chunk_RJOSATGT.MUC_USER }),
-    export_xml("origin-id", { xmlns: import_chunk_RJOSATGT.STANZA_ID, id }),
-    export_xml("store", { xmlns: import_chunk_RJOSATGT.HINTS })
+    resourceOf(to) && export_xml("x", { xmlns: import_chunk_HUDY23FY.MUC_USER }),
+    export_xml("origin-id", { xmlns: import_chunk_HUDY23FY.STANZA_ID, id }),
+    export_xml("store", { xmlns: import_chunk_HUDY23FY.HINTS })
   );
 }
 function payload(entry, isGroup) {
   const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
   if (reactions) {
     const emojis = reactions.emojis.map((emoji) => export_xml("reaction", {}, emoji));
-    return export_xml("reactions", { xmlns: import_chunk_RJOSATGT.REACTIONS, id: reactions.id }, emojis);
+    return export_xml("reactions", { xmlns: import_chunk_HUDY23FY.REACTIONS, id: reactions.id }, emojis);
   }
   if (retracts) {
     return [
-      export_xml("retract", { xmlns: import_chunk_RJOSATGT.RETRACT, id: retracts }),
-      export_xml("fallback", { xmlns: import_chunk_RJOSATGT.FALLBACK, for: import_chunk_RJOSATGT.RETRACT }),
+      export_xml("retract", { xmlns: import_chunk_HUDY23FY.RETRACT, id: retracts }),
+      export_xml("fallback", { xmlns: import_chunk_HUDY23FY.FALLBACK, for: import_chunk_HUDY23FY.RETRACT }),
       export_xml("body", {}, "A message was deleted.")
     ];
   }
@@ -1880,21 +1907,21 @@ function payload(entry, isGroup) {
   return [
     body && export_xml("body", {}, body),
     url && writeFile(url, entry.file),
-    reply && export_xml("reply", { xmlns: import_chunk_RJOSATGT.REPLY, id: reply.id, to: reply.to }),
+    reply && export_xml("reply", { xmlns: import_chunk_HUDY23FY.REPLY, id: reply.id, to: reply.to }),
     quotation && export_xml(
       "fallback",
-      { xmlns: import_chunk_RJOSATGT.FALLBACK, for: import_chunk_RJOSATGT.REPLY },
+      { xmlns: import_chunk_HUDY23FY.FALLBACK, for: import_chunk_HUDY23FY.REPLY },
       export_xml("body", { start: 0, end: [...quotation].length })
     ),
     writeMentions(entry, quotation),
-    captionOf && export_xml("caption", { xmlns: import_chunk_RJOSATGT.EIDER_CLIENT, of: captionOf }),
-    isForwarded && export_xml("copy", { xmlns: import_chunk_RJOSATGT.EIDER_CLIENT }),
-    replaces && export_xml("replace", { xmlns: import_chunk_RJOSATGT.CORRECT, id: replaces }),
+    captionOf && export_xml("caption", { xmlns: import_chunk_HUDY23FY.EIDER_CLIENT, of: captionOf }),
+    isForwarded && export_xml("copy", { xmlns: import_chunk_HUDY23FY.EIDER_CLIENT }),
+    replaces && export_xml("replace", { xmlns: import_chunk_HUDY23FY.CORRECT, id: replaces }),
     !isGroup && [
-      export_xml("request", { xmlns: import_chunk_RJOSATGT.RECEIPTS }),
-      export_xml("markable", { xmlns: import_chunk_RJOSATGT.MARKERS })
+      export_xml("request", { xmlns: import_chunk_HUDY23FY.RECEIPTS }),
+      export_xml("markable", { xmlns: import_chunk_HUDY23FY.MARKERS })
     ],
-    export_xml("active", { xmlns: import_chunk_RJOSATGT.CHAT_STATES }),
+    export_xml("active", { xmlns: import_chunk_HUDY23FY.CHAT_STATES }),
     elements?.map((element) => fromPlain(element))
   ];
 }
@@ -1907,15 +1934,15 @@ var EVENTS = (
 var STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
 function unwrap(stanza, account) {
   const { from = account } = stanza.attrs;
-  const carbon = stanza.getChild("sent", import_chunk_RJOSATGT.CARBONS) ?? stanza.getChild("received", import_chunk_RJOSATGT.CARBONS);
+  const carbon = stanza.getChild("sent", import_chunk_HUDY23FY.CARBONS) ?? stanza.getChild("received", import_chunk_HUDY23FY.CARBONS);
   if (carbon)
     return from === account ? carbon.getChild("forwarded")?.getChild("message") : void 0;
-  const items = stanza.getChild("event", import_chunk_RJOSATGT.EVENT)?.getChild("items");
-  if (items?.attrs.node === import_chunk_RJOSATGT.MUCSUB_MESSAGES) {
+  const items = stanza.getChild("event", import_chunk_HUDY23FY.EVENT)?.getChild("items");
+  if (items?.attrs.node === import_chunk_HUDY23FY.MUCSUB_MESSAGES) {
     const message = items.getChild("item")?.getChild("message");
     return message?.attrs.type === "groupchat" && bare(message.attrs.from ?? "") === from ? message : void 0;
   }
-  return stanza.is("message") && !stanza.getChild("result", import_chunk_RJOSATGT.MAM) ? stanza : void 0;
+  return stanza.is("message") && !stanza.getChild("result", import_chunk_HUDY23FY.MAM) ? stanza : void 0;
 }
 function readRecord(stanza, reader, archived) {
   const { account } = reader;
@@ -1927,33 +1954,33 @@ function readRecord(stanza, reader, archived) {
   if (isGroup ? !group : group && !resourceOf(peer)) return void 0;
   const conversation = group && !isGroup ? peer : bare(peer);
   const archive = isGroup ? conversation : account;
-  const stanzaId = stanza.getChildren("stanza-id", import_chunk_RJOSATGT.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
-  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_RJOSATGT.DELAY);
+  const stanzaId = stanza.getChildren("stanza-id", import_chunk_HUDY23FY.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_HUDY23FY.DELAY);
   const person = isOwn ? { author: OWN, sender: account } : { author: "peer", sender: conversation, isUnverified: !!group };
   return {
     conversation,
     isGroup,
     ids: {
       id,
-      origin: stanza.getChild("origin-id", import_chunk_RJOSATGT.STANZA_ID)?.attrs.id,
+      origin: stanza.getChild("origin-id", import_chunk_HUDY23FY.STANZA_ID)?.attrs.id,
       stanza: archived?.id ?? stanzaId
     },
     time: Date.parse(delay?.attrs.stamp ?? "") || reader.now(),
     ...group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person,
-    ...stanza.getChild("automatic", import_chunk_RJOSATGT.CONVERSATIONS) && { isAutomatic: true },
+    ...stanza.getChild("automatic", import_chunk_HUDY23FY.CONVERSATIONS) && { isAutomatic: true },
     ...readPayload(stanza)
   };
 }
 function readPayload(stanza) {
   const { type, id = "" } = stanza.attrs;
   if (type === "error")
-    return { kind: "error", target: id, error: (0, import_chunk_RJOSATGT.reasonOf)((0, import_chunk_RJOSATGT.errorOf)(stanza.getChild("error"))) };
-  if (stanza.getChild("x", import_chunk_RJOSATGT.MUC_USER)?.getChild("invite")) return { kind: "other" };
+    return { kind: "error", target: id, error: (0, import_chunk_HUDY23FY.reasonOf)((0, import_chunk_HUDY23FY.errorOf)(stanza.getChild("error"))) };
+  if (stanza.getChild("x", import_chunk_HUDY23FY.MUC_USER)?.getChild("invite")) return { kind: "other" };
   const event = readEvent(stanza);
   if (event) return { kind: "event", event };
-  const tombstone = stanza.getChild("retracted", import_chunk_RJOSATGT.RETRACT);
+  const tombstone = stanza.getChild("retracted", import_chunk_HUDY23FY.RETRACT);
   if (tombstone) {
-    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_RJOSATGT.MODERATE);
+    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_HUDY23FY.MODERATE);
     const reason = tombstone.getChildText("reason") ?? void 0;
     const retraction = tombstone.attrs.id;
     return {
@@ -1962,14 +1989,14 @@ function readPayload(stanza) {
       retracted: isModerated ? { by: "moderator", reason } : { by: "sender" }
     };
   }
-  const retract = stanza.getChild("retract", import_chunk_RJOSATGT.RETRACT);
+  const retract = stanza.getChild("retract", import_chunk_HUDY23FY.RETRACT);
   if (retract)
     return {
       kind: "retraction",
       target: retract.attrs.id ?? "",
       reason: retract.getChildText("reason") ?? void 0
     };
-  const reactions = stanza.getChild("reactions", import_chunk_RJOSATGT.REACTIONS);
+  const reactions = stanza.getChild("reactions", import_chunk_HUDY23FY.REACTIONS);
   if (reactions) {
     const emojis = new Set(
       reactions.getChildren("reaction").map((reaction) => reaction.text()).filter(Boolean)
@@ -1981,33 +2008,33 @@ function readPayload(stanza) {
     return {
       kind: "message",
       content,
-      target: stanza.getChild("replace", import_chunk_RJOSATGT.CORRECT)?.attrs.id
+      target: stanza.getChild("replace", import_chunk_HUDY23FY.CORRECT)?.attrs.id
     };
-  const read = stanza.getChild("displayed", import_chunk_RJOSATGT.MARKERS)?.attrs.id;
+  const read = stanza.getChild("displayed", import_chunk_HUDY23FY.MARKERS)?.attrs.id;
   if (read) return { kind: "read", target: read };
-  const delivered = stanza.getChild("received", import_chunk_RJOSATGT.RECEIPTS)?.attrs.id;
+  const delivered = stanza.getChild("received", import_chunk_HUDY23FY.RECEIPTS)?.attrs.id;
   if (delivered) return { kind: "delivered", target: delivered };
   return stanza.getChild("body") ? { kind: "message", content: { text: "", elements: [] } } : { kind: "other" };
 }
 function readEvent(stanza) {
-  const { change, jid } = stanza.getChild("membership", import_chunk_RJOSATGT.EIDER_MEMBERSHIP)?.attrs ?? {};
+  const { change, jid } = stanza.getChild("membership", import_chunk_HUDY23FY.EIDER_MEMBERSHIP)?.attrs ?? {};
   const type = EVENTS.find((one) => one === change);
   const isFromGroup = stanza.attrs.type === "groupchat" && !resourceOf(stanza.attrs.from ?? "");
   return type && isFromGroup ? { type, address: jid } : void 0;
 }
 function readContent(stanza) {
   const body = stanza.getChildText("body") ?? "";
-  const isOpenPgp = stanza.getChild("openpgp", import_chunk_RJOSATGT.OPENPGP) || stanza.getChild("x", import_chunk_RJOSATGT.OPENPGP_OLD);
-  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_RJOSATGT.ENCRYPTION)) {
+  const isOpenPgp = stanza.getChild("openpgp", import_chunk_HUDY23FY.OPENPGP) || stanza.getChild("x", import_chunk_HUDY23FY.OPENPGP_OLD);
+  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_HUDY23FY.ENCRYPTION)) {
     return { text: "", elements: [], unsupported: "encrypted" };
   }
-  const isCall = stanza.getChild("propose", import_chunk_RJOSATGT.CALLS) || stanza.getChild("invite", import_chunk_RJOSATGT.CALL_INVITES);
+  const isCall = stanza.getChild("propose", import_chunk_HUDY23FY.CALLS) || stanza.getChild("invite", import_chunk_HUDY23FY.CALL_INVITES);
   if (isCall) return { text: "", elements: [], unsupported: "call" };
-  const { jid, reason = "" } = stanza.getChild("x", import_chunk_RJOSATGT.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason = "" } = stanza.getChild("x", import_chunk_HUDY23FY.DIRECT_INVITATION)?.attrs ?? {};
   if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
-  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_RJOSATGT.CLIENT)).map(toPlain);
+  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_HUDY23FY.CLIENT)).map(toPlain);
   const files = readFiles(stanza);
-  if (!body && !files.file && !(elements.length && stanza.getChild("store", import_chunk_RJOSATGT.HINTS)))
+  if (!body && !files.file && !(elements.length && stanza.getChild("store", import_chunk_HUDY23FY.HINTS)))
     return void 0;
   const { text, reply } = splitReply(stanza, body);
   const shown = withoutLinks(stanza, text, files);
@@ -2018,15 +2045,15 @@ function readContent(stanza) {
     elements,
     mentions: readMentions(stanza, body, shown, body.length - text.length),
     sources: readSources(stanza),
-    captionOf: stanza.getChild("caption", import_chunk_RJOSATGT.EIDER_CLIENT)?.attrs.of,
-    isUnstyled: stanza.getChild("unstyled", import_chunk_RJOSATGT.STYLING) && true,
-    isForwarded: stanza.getChild("copy", import_chunk_RJOSATGT.EIDER_CLIENT) && true
+    captionOf: stanza.getChild("caption", import_chunk_HUDY23FY.EIDER_CLIENT)?.attrs.of,
+    isUnstyled: stanza.getChild("unstyled", import_chunk_HUDY23FY.STYLING) && true,
+    isForwarded: stanza.getChild("copy", import_chunk_HUDY23FY.EIDER_CLIENT) && true
   };
 }
 function splitReply(stanza, body) {
-  const id = stanza.getChild("reply", import_chunk_RJOSATGT.REPLY)?.attrs.id;
+  const id = stanza.getChild("reply", import_chunk_HUDY23FY.REPLY)?.attrs.id;
   if (!id) return { text: body };
-  const range = stanza.getChildren("fallback", import_chunk_RJOSATGT.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_RJOSATGT.REPLY)?.getChild("body")?.attrs;
+  const range = stanza.getChildren("fallback", import_chunk_HUDY23FY.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_HUDY23FY.REPLY)?.getChild("body")?.attrs;
   const characters = [...body];
   const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join("");
   return {
@@ -2034,42 +2061,15 @@ function splitReply(stanza, body) {
     reply: { id, text: quotation.replace(/^> ?/gm, "").trim() }
   };
 }
-var pubsub = (...children) => export_xml("pubsub", { xmlns: import_chunk_RJOSATGT.PUBSUB }, children);
-function eventOf(stanza, node) {
-  const items = stanza.getChild("event", import_chunk_RJOSATGT.EVENT)?.getChild("items");
-  return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
-}
-async function itemsOf(request) {
-  return (await request.catch(import_chunk_RJOSATGT.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
-}
-async function readPrivate(connection, node, id) {
-  const items = await itemsOf(
-    connection.request("get", pubsub(export_xml("items", { node }, export_xml("item", { id }))))
-  );
-  return items.find(({ attrs }) => attrs.id === id);
-}
-async function publishPrivate(connection, node, item) {
-  const options = form({
-    FORM_TYPE: `${import_chunk_RJOSATGT.PUBSUB}#publish-options`,
-    "pubsub#persist_items": "true",
-    "pubsub#max_items": "max",
-    "pubsub#send_last_published_item": "never",
-    "pubsub#access_model": "whitelist"
-  });
-  await connection.request(
-    "set",
-    pubsub(export_xml("publish", { node }, item), export_xml("publish-options", {}, options))
-  );
-}
 var ROLES = (
   /** @type {const} */
   ["owner", "admin", "member"]
 );
-var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_RJOSATGT.MUC_ADMIN }, export_xml("item", item));
+var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_HUDY23FY.MUC_ADMIN }, export_xml("item", item));
 async function readMembers(connection, group) {
   const lists = await Promise.all(
     ROLES.map(
-      (affiliation) => connection.request("get", adminQuery({ affiliation }), group.address).catch(import_chunk_RJOSATGT.ignoreRefusal)
+      (affiliation) => connection.request("get", adminQuery({ affiliation }), group.address).catch(import_chunk_HUDY23FY.ignoreRefusal)
     )
   );
   const members = /* @__PURE__ */ new Map();
@@ -2098,7 +2098,7 @@ async function readMembers(connection, group) {
   return [...members.values()];
 }
 async function readMutedOthers(connection, group) {
-  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_RJOSATGT.ignoreRefusal);
+  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_HUDY23FY.ignoreRefusal);
   const muted = list?.getChildren("item").filter(({ attrs }) => attrs.role === "visitor") ?? [];
   return muted.map(({ attrs }) => ({
     address: attrs.jid,

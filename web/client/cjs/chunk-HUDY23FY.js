@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_RJOSATGT_exports = {};
-__export(chunk_RJOSATGT_exports, {
+var chunk_HUDY23FY_exports = {};
+__export(chunk_HUDY23FY_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -109,9 +109,10 @@ __export(chunk_RJOSATGT_exports, {
   logUnexpected: () => logUnexpected,
   offline: () => offline,
   reasonOf: () => reasonOf,
-  serial: () => serial
+  serial: () => serial,
+  skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_RJOSATGT_exports);
+module.exports = __toCommonJS(chunk_HUDY23FY_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -199,6 +200,7 @@ var ChatError = class extends Error {
     this.name = "ChatError";
     this.code = code;
     this.isTemporary = isTemporary;
+    this.quota = void 0;
   }
 };
 var TEXT_CHARACTERS = 1e3;
@@ -217,6 +219,12 @@ function errorOf(element) {
       bytes ? `The server accepts files of up to ${bytes} bytes.` : "The file is too large."
     );
   }
+  const usage = element?.getChild("quota", EIDER_UPLOAD);
+  if (usage) {
+    const error = new ChatError("upload-failed", "The upload quota is full.");
+    error.quota = { used: Number(usage.attrs.used), max: Number(usage.attrs.max) };
+    return error;
+  }
   const code = element?.getChildElements().find((child) => !child.is("text"))?.getName() ?? "undefined-condition";
   const text = element?.getChildText("text")?.slice(0, TEXT_CHARACTERS);
   return new ChatError(
@@ -226,7 +234,7 @@ function errorOf(element) {
   );
 }
 function reasonOf(error) {
-  return error instanceof ChatError ? { code: error.code, message: error.message } : { code: "unexpected", message: `${error}` };
+  return error instanceof ChatError ? { code: error.code, message: error.message, ...error.quota && { quota: error.quota } } : { code: "unexpected", message: `${error}` };
 }
 var isPermanent = (error) => error instanceof ChatError && !error.isTemporary;
 function ignoreRefusal(error) {
@@ -235,6 +243,10 @@ function ignoreRefusal(error) {
 function logUnexpected(error) {
   if (!(error instanceof ChatError)) console.error(error);
 }
+var skipFailure = (connection) => (error) => {
+  if (connection.error) throw connection.error;
+  logUnexpected(error);
+};
 function expectReturn(error) {
   if (error instanceof ChatError && error.code === "remote-server-not-found")
     error.isTemporary = true;
