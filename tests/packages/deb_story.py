@@ -50,7 +50,8 @@ class Deb(SystemdDeployment):
         self.vps.type(block(BACKUP, "A nightly backup"))
 
     def restore(self) -> None:
-        for index in range(2):
+        # The block between these two is only for a lost volume.
+        for index in (0, 2):
             self.vps.type(block(BACKUP, "Restore with SQLite", index=index))
 
     def rotate_database_password(self) -> None:
