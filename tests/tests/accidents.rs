@@ -138,7 +138,8 @@ async fn survive(postgres: Option<&Postgres>, has_bucket: bool, accident: Accide
     Ok(())
 }
 
-/// Stages the accidents of the short form, or all in the long form, and reports every failure.
+/// Stages the accidents of the short form, or all in the long form, and reports every failure. The short forms together have each
+/// accident once.
 async fn stage(postgres: Option<&Postgres>, has_bucket: bool, short: &[Accident]) -> Result<()> {
     let accidents = if is_long() { ALL.as_slice() } else { short };
     let mut failures = Vec::new();
@@ -152,7 +153,15 @@ async fn stage(postgres: Option<&Postgres>, has_bucket: bool, short: &[Accident]
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_destroyed_on_sqlite() -> Result<()> {
-    stage(None, false, &ALL).await
+    let short = [
+        Accident::UnmountedUploads,
+        Accident::EmptyDatabase,
+        Accident::OlderDatabase,
+        Accident::SharedStore,
+        Accident::PartialDirectory,
+        Accident::MistypedOption,
+    ];
+    stage(None, false, &short).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

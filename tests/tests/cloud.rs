@@ -42,6 +42,8 @@ async fn the_database_gets_another_password() -> Result<()> {
 
     let server = Server::start(Kind::Eider, "")?;
     server.terminate()?;
+    // A used data directory refuses an empty database.
+    std::fs::remove_file(server.directory.join("data/owner"))?;
     server.environment(cloud.environment());
     server.change_config(&format!(
         "[storage]\nengine = 'postgres'\ndsn = '{url}'\npassword = 'aws-secret:{SECRET}#password'\n\

@@ -29,7 +29,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
     (
         "server/core/src/",
         &[
-            "automatic ban_lists destination spec",
+            "added_by automatic ban_lists destination spec",
             "peers",
             "hooks",
             "sessions",
