@@ -69,8 +69,11 @@ Object.assign(globalThis, {
     }),
 
   AbortController: class {
-    signal = {};
-    abort = () => this.signal.onabort?.();
+    listeners = [];
+    signal = { addEventListener: (_, listener) => this.listeners.push(listener) };
+    abort() {
+      for (const listener of [this.signal.onabort, ...this.listeners]) listener?.();
+    }
   },
 
   XMLHttpRequest: class {
