@@ -62,7 +62,7 @@ await step("WebKit reads Dino's next message without having written", async () =
   await webkit.fill("Username", ANNA);
   await webkit.fill("Password", env.EIDER_PASSWORD);
   await webkit.press("Log in");
-  await webkit.click(`${items("Chats")} > button`, "Family");
+  await webkit.click(`${items("Chats")} button .name`, "Family");
   await webkit.press("Get earlier messages");
   await webkit.sees("dialog .fingerprint code");
   await until("Dino knows both browsers", async () => (await dino.devicesOf(ANNA)) === 2);
@@ -80,10 +80,18 @@ await step("Chromium sends its history to WebKit", async () => {
   for (const text of ["Secret answer", "Secret news"]) await webkit.sees(MESSAGES, text, LOCK);
 });
 const keys = await messageKeysOf(first);
-await step("after a logout, WebKit sends the history to a new Chromium", async () => {
+let third;
+await step("after a logout, a new Chromium reads Dino without having written", async () => {
   await first.logOut();
-  const third = await login(ANNA);
+  await until("Dino knows only WebKit", async () => (await dino.devicesOf(ANNA)) === 1);
+  third = await login(ANNA);
   await third.open("Family");
+  await until("Dino knows the new browser", async () => (await dino.devicesOf(ANNA)) === 2);
+  await dino.say("Secret update");
+  await third.reads("Secret update", LOCK);
+  await third.lacks(MESSAGES, "Secret news");
+});
+await step("WebKit sends the history to that Chromium, which Dino then reads", async () => {
   await third.press("Get earlier messages");
   await third.sees(".fingerprint code");
   await webkit.press("Send my history");
@@ -92,16 +100,19 @@ await step("after a logout, WebKit sends the history to a new Chromium", async (
   await webkit.press("It matches, send");
   for (const text of [`Secret line ${RUN}.`, "Secret answer", "Secret news"])
     await third.reads(text, LOCK);
+  await third.say("Secret reply");
+  await dino.shows("Secret reply");
   await dino.say("Secret end");
   await Promise.all([third.reads("Secret end", LOCK), webkit.sees(MESSAGES, "Secret end", LOCK)]);
   assert.equal(await dino.blankMessages(), 0);
+  keys.push(...(await messageKeysOf(third)));
 
   await third.writeTo(CLARA, "clara");
   await third.say("Public greeting");
   await third.reads("Public greeting", "Sent");
 });
 await step("the server's files and log have none of those texts, and no message key", () =>
-  assertServerLacks(/Secret (line|answer|news|end)/, {
+  assertServerLacks(/Secret (line|answer|news|update|reply|end)/, {
     unencrypted: /Public greeting/,
     account: ANNA,
     keys,
