@@ -305,9 +305,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     let url = database.database("eider")?;
     let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
     let first = Server::start(Kind::Eider, &storage)?;
-    let second = Server::start(Kind::Eider, "")?;
-    second.terminate()?;
-    second.change_config(&storage)?;
+    let second = Server::plan(Kind::Eider, &storage)?;
     let await_log = |server: &Server, wanted: &str| -> Result<()> {
         let began = Instant::now();
         while !std::fs::read_to_string(server.log_file())?.contains(wanted) {
