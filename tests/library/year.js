@@ -315,9 +315,13 @@ for (const browser of devices.filter(isBrowser)) {
   browser.unread = browser.history.map((message) => ({ message }));
   const { messageKeys, rest } = browser.bytes;
   const metDevices = devices.length + abandoned.length;
+  // A browser that writes to a silent device starts a new session each week, and keeps the last ten.
+  const { sessionCounts } = browser;
+  assert.ok(Math.max(...sessionCounts) <= 10, `${nameOf(browser)} keeps ${sessionCounts} sessions`);
+  const sessions = sessionCounts.reduce((sum, count) => sum + count, 0);
   assert.ok(
-    rest < 30_000 + 4000 * metDevices,
-    `${nameOf(browser)} stores ${rest} bytes for ${metDevices} devices`,
+    rest < 30_000 + 500 * metDevices + 700 * sessions,
+    `${nameOf(browser)} stores ${rest} bytes for ${metDevices} devices and ${sessions} sessions`,
   );
   const keysMax = messages.length + metDevices * STEPS;
   assert.ok(

@@ -110,6 +110,15 @@ export class Browser {
     }
   }
 
+  /** The number of sessions with each device. */
+  get sessionCounts() {
+    return this.#keysOf("people/")
+      .filter((key) => this.values.get(key))
+      .flatMap((key) => this.#read(key))
+      .flatMap(([, person]) => person.devices)
+      .map((device) => device.sessions.length);
+  }
+
   /** The size of its message keys, and that of the rest of the store. */
   get bytes() {
     const sum = (keys) => keys.reduce((all, key) => all + (this.values.get(key)?.length ?? 0), 0);
