@@ -187,6 +187,8 @@ async fn groups_admit_users_and_name_administrators() -> Result<()> {
     };
     let cookie = console("anna").await?.cookie()?;
     assert_eq!(console("bert").await?.status, 403);
+    let audit = run(&server, "audit", "").await?;
+    ensure!(audit.contains("admin-changed"), "{audit}");
     ensure!(
         failure(&server, "carl", PASSWORD)
             .await?

@@ -96,11 +96,14 @@ impl Push {
             enabled_at: eider_base::clock::timestamp(),
             refusals: 0,
         };
+        let max = self.config.borrow().push.registrations;
+        if previous.is_none() && devices.len() >= max as usize {
+            tracing::info!(account = %session.bare, max, "a new push registration replaces another, because the account has reached push.registrations");
+        }
         if !is_repeated {
             return self.store(&session.bare, id, &registration).await;
         }
         // Only the time changes, so the members can keep their cached copies.
-        let max = self.config.borrow().push.registrations;
         self.storage.push_register(id, &registration, max).await?;
         self.update_sessions(&session.bare).await
     }

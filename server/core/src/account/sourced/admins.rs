@@ -10,6 +10,9 @@ use eider_net::access::Policy;
 use eider_net::access::grants::{SOURCE_ADMINS_MAX, accepts_source_admin};
 use eider_storage::{AccountFilter, AccountId, AccountSummary, Error, StatusUpdate, Storage};
 use eider_xmpp::jid::BareJid;
+use serde_json::json;
+
+use crate::automatic;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -58,6 +61,8 @@ pub(super) async fn store(
     }
     if has_changed {
         tracing::info!(%account, is_admin, "the account source has changed an account's rights");
+        let details = json!({ "cause": "the account source", "account": account.as_str(), "is_admin": is_admin });
+        automatic::record(storage, Some(account.domain()), "admin-changed", details).await;
     }
     Ok(())
 }
