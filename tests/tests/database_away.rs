@@ -195,6 +195,20 @@ fn restore(database: &Postgres, dump: &std::path::Path) -> Result<()> {
     Ok(())
 }
 
+/// Returns the answer to a query, and leaves its results in the client's queue. A pool does not check a connection that it has
+/// used within the last second, so the first query after a restore can get a temporary error.
+async fn query_archive(client: &mut Client, query: &str) -> Result<String> {
+    let began = Instant::now();
+    loop {
+        client.queue.clear();
+        let answer = client.ask("set", "q", query).await?.to_string();
+        if !answer.contains("resource-constraint") {
+            return Ok(answer);
+        }
+        ensure!(began.elapsed() < TIMEOUT, "{answer}");
+    }
+}
+
 /// Sets a roster item, repeating it while the server reconnects to its database. Returns the roster's version.
 async fn add_contact(client: &mut Client, contact: &str) -> Result<String> {
     let item = format!("<query xmlns='jabber:iq:roster'><item jid='{contact}'/></query>");
@@ -273,10 +287,9 @@ async fn a_database_that_is_set_back_gives_no_id_again() -> Result<()> {
         )
     };
     // A query after a lost ID fails, so the client queries from the last ID that exists.
-    let refused = bert.ask("set", "q1", &after(&ids[2])).await?;
-    ensure!(refused.to_string().contains("item-not-found"), "{refused}");
-    bert.queue.clear();
-    bert.ask("set", "q2", &after(&ids[0])).await?;
+    let refused = query_archive(&mut bert, &after(&ids[2])).await?;
+    ensure!(refused.contains("item-not-found"), "{refused}");
+    query_archive(&mut bert, &after(&ids[0])).await?;
     let found: String = bert.queue.iter().map(ToString::to_string).collect();
     ensure!(
         found.contains("newer") && !found.contains("lost"),
