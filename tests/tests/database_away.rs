@@ -321,7 +321,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     let second = Server::plan(Kind::Eider, &storage)?;
     let await_log = |server: &Server, wanted: &str| -> Result<()> {
         let began = Instant::now();
-        while !std::fs::read_to_string(server.log_file())?.contains(wanted) {
+        while !server.log_of_run().contains(wanted) {
             ensure!(began.elapsed() < TIMEOUT, "the log does not say: {wanted}");
             std::thread::sleep(Duration::from_millis(50));
         }
