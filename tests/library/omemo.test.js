@@ -529,6 +529,8 @@ test("after weeks offline, everything can be read, and old keys are replaced", a
   const group = await createGroup(anna, puppet);
   await puppet.say(group, "before");
   await equals(() => anna.omemo.conversations.get().length, 1);
+  const keys = () => JSON.parse(Buffer.from(anna.browser.values.get(`${anna.address}/omemo/keys`)));
+  await equals(() => keys().usedPreKeys.length, 1);
   await anna.chat.close();
 
   // No message is within the limit of the one before it in its own archive, and both senders have taken the same prekey.
@@ -539,7 +541,6 @@ test("after weeks offline, everything can be read, and old keys are replaced", a
   }
   await other.say(anna.address, "same prekey");
   const late = await puppetFor(anna, 9);
-  const keys = () => JSON.parse(Buffer.from(anna.browser.values.get(`${anna.address}/omemo/keys`)));
   const signedPreKey = async () =>
     (await readNode(server, anna.address, `bundles:${keys().id}`)).match(
       /signedPreKeyId=.(\d+)/,

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import aiohttp
 import slixmpp
+from omemo.session_manager import SenderNotFound
 from omemo.storage import Just, Nothing, Storage
 from slixmpp.plugins.base import register_plugin
 from slixmpp_omemo import XEP_0384
@@ -54,7 +55,13 @@ async def read(client, message):
     # Its own answer to a key exchange with another device of this account.
     if not has_payload and message["from"] == client.boundjid:
         return
-    decrypted, device = await client["xep_0384"].decrypt_message(message)
+    try:
+        decrypted, device = await client["xep_0384"].decrypt_message(message)
+    except SenderNotFound:
+        if has_payload:
+            raise
+        # A browser has introduced itself with an empty message, and has logged out before this app read it.
+        return
     text = decrypted["body"]
     if text.startswith("aesgcm:"):
         url, fragment = text.replace("aesgcm:", "https:").split("#")
