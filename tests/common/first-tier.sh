@@ -2,8 +2,8 @@
 # shellcheck disable=SC2317 # The step_* functions are called by name.
 # The first tier: the tests that need neither root nor an installation. tests/first-tier lists its Rust tests.
 
-# The client library's tests that need only Node.js.
-LIBRARY_UNITS=(fold ratchet)
+# The tests of the client library and the web client that need only Node.js.
+LIBRARY_UNITS=(fold page ratchet)
 
 has_postgresql() { [ -n "${EIDER_TESTS_POSTGRES:-}" ] || tests/install --has postgresql; }
 has_nodejs() { tests/install --has node; }

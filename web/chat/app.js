@@ -15,6 +15,7 @@ import { texts } from './texts/texts.js';
 import { useRedrawAtMidnight } from './texts/time.js';
 import { classes, Placeholder, Spinner } from './ui/basics.js';
 import { doubtConnection } from './ui/connection.js';
+import { closeLayerOnEscape } from './ui/input.js';
 import { Overlays } from './ui/overlays.js';
 import { html, useErrorBoundary, useLayoutEffect, useRef } from './vendor/preact.js';
 
@@ -46,6 +47,7 @@ function Messenger() {
     useUnreadBadge();
     useWhenOnline(loadInvitationRight);
     useWhenOnline(subscribeToPush);
+    useEvent(window, 'keydown', closeLayerOnEscape);
     useEvent(window, 'online', client().reconnect);
     useEvent(window, 'offline', doubtConnection);
     useEvent(document, 'visibilitychange', () => document.hidden || client().reconnect());

@@ -4,7 +4,7 @@ import { ChatError, createChat, indexedDbStore, memoryStore } from '../../client
 import { forgetEncryption, startEncryption } from '../encryption/state.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
-import { openJoinedGroup, route } from '../state/route.js';
+import { closeChat, openJoinedGroup } from '../state/route.js';
 import { client, session } from '../state/session.js';
 import { SOCKET_URL } from '../state/settings.js';
 import { forgetEmoji } from '../ui/emoji.js';
@@ -67,8 +67,7 @@ function enter(chat, isTrusted) {
 async function leaveOtherAccount(address) {
     const previous = localStorage.getItem(ACCOUNT);
     if (!previous || (previous === address && wantsTrust())) return;
-    history.replaceState(null, '', location.pathname);
-    route.set({});
+    closeChat();
     forgetEmoji();
     await unsubscribeFromPush().catch(console.warn);
 }

@@ -8,6 +8,7 @@ import { SEND_OPTIONS } from '../messages/forward.js';
 import { captionOf } from '../messages/media.js';
 import { keepOutgoingPhoto } from '../messages/outgoing-photos.js';
 import { Quotation } from '../messages/quotation.js';
+import { useLayer } from '../state/layers.js';
 import { useLive } from '../state/live.js';
 import { client, summaryOf } from '../state/session.js';
 import { texts } from '../texts/texts.js';
@@ -116,6 +117,9 @@ export function Composer(props) {
     latestSubmit.current = submit;
 
     const cancel = () => intentOf(address).set(undefined);
+    // Back leaves the chat, where a reply, an edit and a recording wait for the user.
+    useLayer(Boolean(intent), cancel, { ignoresBack: true });
+    useLayer(isRecording, () => setRecording(false), { ignoresBack: true });
     const subject =
         intent && (messages.find(({ key }) => key === intent.message.key) ?? intent.message);
     useLayoutEffect(() => void (subject?.retracted && cancel()), [subject]);
@@ -132,7 +136,6 @@ export function Composer(props) {
     const isEmpty = !text.trim() && files.length === 0 && preparations === 0 && !isEdit;
     const keys = {
         Enter: !isTouchScreen() && submit,
-        Escape: cancel,
         ArrowUp: isEmpty && !intent && editLast,
     };
     useEncryption();

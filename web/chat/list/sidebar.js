@@ -6,6 +6,7 @@ import { showNewGroup } from '../groups/forms.js';
 import { PushOffer } from '../notifications/push.js';
 import { PeopleList } from '../people/finder.js';
 import { mayInvite, showInvitation } from '../people/invitation.js';
+import { useLayer } from '../state/layers.js';
 import { useLive } from '../state/live.js';
 import { useName } from '../state/profiles.js';
 import { client } from '../state/session.js';
@@ -47,6 +48,7 @@ function showMainMenu(event) {
 export function Sidebar() {
     const [query, setQuery] = useState('');
     const { address } = client();
+    useLayer(query !== '', () => setQuery(''));
     return html`
         <section class="sidebar" aria-label=${texts.chats} onKeyDown=${moveFocus}>
             <div class="bar">
@@ -78,6 +80,7 @@ function Chats() {
     const invitations = useLive(client().groups.invitations);
     const archived = conversations?.filter((summary) => summary.archived) ?? [];
     useLayoutEffect(() => setShowsArchive(false), [archived.length === 0]);
+    useLayer(showsArchive, () => setShowsArchive(false));
     if (!conversations) return html`<${Skeleton} />`;
 
     if (showsArchive) {

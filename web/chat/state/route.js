@@ -1,6 +1,7 @@
-// The open chat. The browser's history has one entry for the list and one for the chat, so Back always leads to the list.
+// The open chat, which the URL names. It is one layer however often it changes, so Back always leads to the list.
 
 import { isAddress } from './address.js';
+import { layers } from './layers.js';
 import { liveValue } from './live.js';
 import { client, summaryOf } from './session.js';
 
@@ -9,17 +10,14 @@ import { client, summaryOf } from './session.js';
 const LISTING_TIMEOUT_MS = 5000;
 
 export const route = liveValue(/** @type {{address?: string, around?: Message}} */ ({}));
-/** Going back takes a moment, in which the user may open the next chat. */
-let isGoingBack = false;
+/** @type {(() => void) | undefined} */
+let removeLayer;
 
 /** @param {string} address @param {Message} [around] The message at which the chat opens. */
 export function openChat(address, around) {
     route.set({ address, around });
-    if (isGoingBack) return;
-
-    const url = `#${new URLSearchParams({ chat: address })}`;
-    if (history.state?.isChat) history.replaceState({ isChat: true }, '', url);
-    else history.pushState({ isChat: true }, '', url);
+    removeLayer ??= layers.add({ close: closeChat });
+    layers.setHash(`#${new URLSearchParams({ chat: address })}`);
 }
 
 /** A group that was just joined has no name until the list has it. @param {string} address */
@@ -36,30 +34,24 @@ export async function openJoinedGroup(address) {
 }
 
 export function closeChat() {
-    if (!route.get().address) return;
+    if (!removeLayer) return;
     route.set({});
-    if (!isGoingBack) history.back();
-    isGoingBack = true;
+    removeLayer();
+    removeLayer = undefined;
+    layers.setHash('');
 }
 
-function finishGoingBack() {
-    isGoingBack = false;
-    const { address, around } = route.get();
-    if (address) openChat(address, around);
-}
-
-function followUrl() {
+function followHistory() {
+    if (!layers.followHistory()) return;
     const parameters = new URLSearchParams(location.hash.slice(1));
     const address = parameters.get('chat') ?? parameters.get('room') ?? '';
     // The server's announcements come from its bare domain.
-    if (!isAddress(address) && !/^[\w.-]+$/.test(address)) return route.set({});
-
-    if (!history.state?.isChat) history.replaceState(null, '', location.pathname);
-    openChat(address);
+    if (isAddress(address) || /^[\w.-]+$/.test(address)) openChat(address);
+    else closeChat();
 }
 
 export function startRouting() {
-    addEventListener('popstate', () => (isGoingBack ? finishGoingBack() : followUrl()));
+    addEventListener('popstate', followHistory);
     navigator.serviceWorker?.addEventListener('message', ({ data }) => openChat(data.jid));
-    followUrl();
+    followHistory();
 }

@@ -69,11 +69,16 @@ export function NameField(props) {
 /** @param {{label: string, value: string, onChange(value: string): void, autofocus?: boolean}} props */
 export function SearchField({ label, value, onChange, autofocus }) {
     /**
-     * Enter chooses the first result. On a touch screen it closes the keyboard, which covers the results.
+     * Escape empties the field. Enter chooses the first result, or on a touch screen closes the keyboard, which covers them.
      * @param {KeyboardEvent & {target: HTMLInputElement}} event
      */
-    function chooseFirst(event) {
-        if (event.key !== 'Enter' || isComposing(event)) return;
+    function press(event) {
+        if (isComposing(event)) return;
+        if (event.key === 'Escape' && value) {
+            event.preventDefault();
+            onChange('');
+        }
+        if (event.key !== 'Enter') return;
         event.preventDefault();
         const first = event.target.closest('dialog, section')?.querySelector(RESULTS);
         if (isTouchScreen()) event.target.blur();
@@ -91,7 +96,7 @@ export function SearchField({ label, value, onChange, autofocus }) {
                 autofocus=${autofocus}
                 value=${value}
                 onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => onChange(target.value)}
-                onKeyDown=${chooseFirst}
+                onKeyDown=${press}
             />
             ${value && html`<${IconButton} icon="X" label=${texts.clear} onClick=${() => onChange('')} />`}
         </div>

@@ -1,11 +1,23 @@
 // Keyboards and touch screens.
 
+import { layers } from '../state/layers.js';
+
 const LONG_PRESS_MS = 600;
 
 export const isTouchScreen = () => matchMedia('(pointer: coarse)').matches;
 
 /** Whether the key belongs to an input method. Safari marks the last one only by its code. @param {KeyboardEvent} event */
 export const isComposing = (event) => event.isComposing || event.keyCode === 229;
+
+/**
+ * A control that uses Escape itself prevents the default. So does this, or the browser would close a dialog too.
+ * @param {Event} event
+ */
+export function closeLayerOnEscape(event) {
+    if (!(event instanceof KeyboardEvent) || event.key !== 'Escape') return;
+    if (event.defaultPrevented || isComposing(event)) return;
+    if (event.repeat || layers.closeTop()) event.preventDefault();
+}
 
 /**
  * Returns a key handler that moves the focus among the matching elements.

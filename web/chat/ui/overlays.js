@@ -1,5 +1,6 @@
 // The stack of dialogs and menus. Each is a modal <dialog>, so the browser confines and restores the focus.
 
+import { useLayer } from '../state/layers.js';
 import { liveValue, useLive } from '../state/live.js';
 import { route } from '../state/route.js';
 import { session } from '../state/session.js';
@@ -51,6 +52,7 @@ function Modal({ overlay, isTop }) {
         element.current?.showModal();
         if (element.current && overlay.at) place(element.current, overlay.at);
     }, []);
+    useLayer(true, close);
 
     function close() {
         element.current?.close();
