@@ -5,6 +5,7 @@ pub mod blocking;
 pub mod bookmarks;
 pub mod bosh;
 pub mod bytestreams;
+pub mod calls;
 pub mod caps;
 pub mod carbons;
 pub mod channel_search;

@@ -14,6 +14,7 @@ use std::collections::{HashMap, HashSet};
 use eider_storage::{AccountId, ArchivePage, ArchivedRow, Position, Window};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::calls::{CallAnswer, answered_call, proposed_call, superseded_call};
 use eider_xmpp::payload::retraction;
 use eider_xmpp::payload::visible::{announced_file, has_custom_payload, is_retraction, visible};
 use eider_xmpp::stanza::Stanza;
@@ -78,6 +79,8 @@ pub(super) struct Scan {
     has_retraction: bool,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
+    /// The ids of the calls that the user has not missed, and whose proposals have not been reached yet.
+    handled_calls: HashSet<String>,
     /// The occupants whose messages are left out.
     blocked: Vec<String>,
     rows_read: u32,
@@ -121,6 +124,7 @@ impl Scan {
             retracted: HashSet::new(),
             has_retraction: false,
             edits: HashMap::new(),
+            handled_calls: HashSet::new(),
             blocked: Vec::new(),
             rows_read: 0,
             found: Summary::default(),
@@ -164,6 +168,7 @@ impl Scan {
         // message was found, because only the latest message and the newest unread one are shown.
         let needs_older_rows = !self.marked.is_empty()
             || self.has_retraction
+            || !self.handled_calls.is_empty()
             || (!self.edits.is_empty() && self.found.unread.is_empty());
         match self.earlier.take() {
             Some(_) if needs_older_rows && !is_at_limit => self.window.after = self.hidden_up_to,
@@ -215,9 +220,10 @@ impl Scan {
         if is_retracted || self.blocked.iter().any(|one| from == Some(one.as_str())) {
             return;
         }
+        let is_handled_call = !is_room && self.follow_call(&stanza, is_own);
         if is_message(&stanza) {
             self.found.latest.get_or_insert((row.at.0, row.pos.0));
-            if !is_own && row.pos.0 > self.read_up_to {
+            if !is_own && !is_handled_call && row.pos.0 > self.read_up_to {
                 self.found.unread.push(row.pos.0);
             }
             // Only the latest message and the newest unread one are ever shown, so only their corrections are kept.
@@ -230,6 +236,17 @@ impl Scan {
             let newest = self.edits.entry((id, author.to_owned())).or_default();
             *newest = edit.unwrap_or(row.pos.0).max(*newest);
         }
+    }
+
+    /// Remembers the answer to a call. Returns whether the row proposes a call that the user has not missed.
+    fn follow_call(&mut self, stanza: &Stanza, is_own: bool) -> bool {
+        if is_own {
+            let answered = answered_call(stanza).filter(|(_, answer)| *answer != CallAnswer::Busy);
+            self.handled_calls.extend(answered.map(|(id, _)| id));
+            return false;
+        }
+        self.handled_calls.extend(superseded_call(stanza));
+        proposed_call(stanza).is_some_and(|id| self.handled_calls.remove(&id))
     }
 
     /// The position of a message's newest correction. Only its author can correct a message.

@@ -1,0 +1,53 @@
+//! XEP-0353: Jingle Message Initiation. The server only reads it, for unread counts and push notifications.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ns;
+use crate::stanza::Stanza;
+
+/// The reaction of one of the callee's devices to a call. The names are stored in the database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallAnswer {
+    /// The user has taken the call, or another one that crossed it (§4.1).
+    Accepted,
+    /// The user has declined the call.
+    Declined,
+    /// The device has refused the call without asking the user, who has therefore missed it.
+    Busy,
+}
+
+/// The id of the call that a message proposes (§3.1).
+pub fn proposed_call(stanza: &Stanza) -> Option<String> {
+    let propose = stanza.find("propose", ns::JINGLE_MESSAGE)?;
+    propose.attr("id").map(Cow::into_owned)
+}
+
+/// The id of the call that a message answers, and the answer (§3.4, §3.5).
+pub fn answered_call(stanza: &Stanza) -> Option<(String, CallAnswer)> {
+    let proceed = stanza.child("proceed", ns::JINGLE_MESSAGE);
+    let proceeds = proceed.is_some();
+    let element = proceed.or_else(|| stanza.child("reject", ns::JINGLE_MESSAGE))?;
+    if stanza.is_error() {
+        return None;
+    }
+
+    let answer = if proceeds || element.has("tie-break", ns::JINGLE_MESSAGE) {
+        CallAnswer::Accepted
+    } else if stanza.has("automatic", ns::EIDER_CONVERSATIONS) {
+        CallAnswer::Busy
+    } else {
+        CallAnswer::Declined
+    };
+    Some((element.attr("id")?.to_owned(), answer))
+}
+
+/// The id of a call that its caller has withdrawn in favour of one that crossed it (§4.1).
+pub fn superseded_call(stanza: &Stanza) -> Option<String> {
+    let retract = stanza.child("retract", ns::JINGLE_MESSAGE)?;
+    if !retract.has("tie-break", ns::JINGLE_MESSAGE) {
+        return None;
+    }
+    retract.attr("id").map(str::to_owned)
+}
