@@ -95,6 +95,10 @@ section! {
         pub call: String = "Incoming call".to_owned(),
         /// For a call that has stopped ringing.
         pub missed_call: String = "Missed call".to_owned(),
+        /// For a call that the user has taken on another device.
+        pub answered_call: String = "Answered on another device".to_owned(),
+        /// For a call that the user has declined on another device.
+        pub declined_call: String = "Declined on another device".to_owned(),
         /// For an invitation to a group chat.
         pub invitation: String = "Invitation to a group".to_owned(),
         /// For a contact request.

@@ -10,6 +10,7 @@
 //! conversation list.
 
 mod app_server;
+mod calls;
 mod departures;
 mod devices;
 mod direct;

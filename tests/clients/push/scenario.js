@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { xml } from "@xmpp/client";
 import { check, env, finish, make, say, step } from "./client.js";
 import { configure, eider, succeed, until } from "./eider.js";
@@ -16,6 +17,7 @@ import {
 } from "./services.js";
 
 const NS = "urn:eider:push:0";
+const RING_MS = 60_000;
 const test = (name, work) => step(name, () => work().then(() => check(name, true)));
 
 async function online(account, resource) {
@@ -226,6 +228,63 @@ async function variants() {
   assert.equal(sentTo(voip).length, 1);
 }
 
+const callMessage = (to, name, id, ...more) => {
+  const media = name === "propose" ? ["audio", "video"] : [];
+  const descriptions = media.map((one) =>
+    xml("description", { xmlns: "urn:xmpp:jingle:apps:rtp:1", media: one }),
+  );
+  const action = xml(name, { xmlns: "urn:xmpp:jingle-message:0", id }, descriptions);
+  return xml("message", { type: "chat", to }, action, xml("store", "urn:xmpp:hints"), ...more);
+};
+
+async function answeredCalls() {
+  const account = await newAccount("callee");
+  const [web, own] = [await deviceOf(browser), await deviceOf(google)];
+  await register(account, web);
+  const desk = await online(account, "desk");
+  await enable(desk, own);
+  const busy = xml("automatic", "urn:eider:conversations:0");
+  const about = (id, type) =>
+    until(`the browser gets ${type}`, () =>
+      sentTo(web).find(({ data }) => data.call_id === id && data.type === type),
+    );
+  for (const [id, type, ...answer] of [
+    ["c1", "answered_call", "proceed", "c1"],
+    ["c2", "declined_call", "reject", "c2"],
+    ["c3", "missed_call", "reject", "c3", busy],
+  ]) {
+    await romeo.send(callMessage(account, "propose", id));
+    const ringing = await about(id, "call");
+    assert.equal(ringing.data.call_media, "video");
+    await desk.send(callMessage(`${env.EIDER_ROMEO}/desk`, ...answer));
+    assert.equal((await about(id, type)).data.tag, ringing.data.tag);
+  }
+  const types = sentTo(own).map(({ data }) => data?.type);
+  assert(!types.some((type) => /^(answered|declined|missed)_call$/.test(type)), `${types}`);
+  await desk.stop();
+}
+
+/** It takes the minute for which a call rings. */
+async function vanishedCaller() {
+  const [account, answering] = [await newAccount("missed"), await newAccount("not-missed")];
+  const [missing, other] = [await deviceOf(browser), await deviceOf(browser)];
+  await register(account, missing);
+  await register(answering, other);
+  const [caller, desk] = [await online(env.EIDER_JULIET, "cell"), await online(answering, "desk")];
+  await caller.send(callMessage(answering, "propose", "taken"));
+  await gets(other, "Incoming call");
+  await desk.send(callMessage(`${env.EIDER_JULIET}/cell`, "proceed", "taken"));
+  await gets(other, "Answered on another device");
+  await caller.send(callMessage(account, "propose", "left"));
+  const ringing = await gets(missing, "Incoming call");
+  await Promise.all([caller.stop(), desk.stop()]);
+  await romeo.send(say(account, "meanwhile"));
+  await gets(missing, "meanwhile");
+  await sleep(ringing.at + RING_MS - Date.now());
+  assert.equal((await gets(missing, "Missed call")).data.call_id, "left");
+  assert(!sentTo(other).some(({ data }) => data.type === "missed_call"));
+}
+
 async function groups() {
   const [account, author] = [await newAccount("reader"), await newAccount("author")];
   const [android, iphone] = [
@@ -426,6 +485,8 @@ await Promise.all([
   test("after a moderation, the notification still names the author", moderation),
 ]);
 await test("no details by default, data-only messages, and VoIP", variants);
+await test("an answer ends the ringing on the other devices", answeredCalls);
+if (env.EIDER_TESTS_LONG) await test("a call is missed if its caller vanishes", vanishedCaller);
 await test("an APNs token that was registered after it expired is kept", reinstalled);
 await test("names in groups, and a service's own content", groups);
 await test("a muted chat wakes no device", muting);

@@ -50,6 +50,11 @@ impl Device {
         self.direct.as_deref().is_some_and(Target::is_for_calls)
     }
 
+    /// Whether the notification of a call can be replaced by another, when the call stops ringing.
+    pub(super) fn replaces_calls(&self) -> bool {
+        self.direct.is_some() && !self.is_for_calls()
+    }
+
     /// Whether a retraction can remove or replace a notification.
     pub(super) fn accepts_retractions(&self) -> bool {
         self.direct.is_some() || !self.always_alerts()

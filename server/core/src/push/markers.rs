@@ -33,6 +33,7 @@ const PAGE: usize = 1_000;
 pub(super) fn key(device: i64, summary: &Summary) -> MarkerKey {
     let chat = summary.sender.bare_str();
     let name = match summary.silent {
+        None if summary.is_between_two() => format!("{device} call {chat}"),
         None if summary.kind == Visible::Call => format!("{device} call"),
         None => format!("{device} chat {chat}"),
         Some(Silent::Clear) => format!("{device} clear {chat}"),

@@ -1,7 +1,7 @@
 //! The in-memory queue of pending push notifications. It does no I/O.
 //!
-//! For each device, the queue keeps the newest call, the newest event of each chat, and a few silent events. Memory therefore
-//! depends on the number of chats, and not on how long a push service is down.
+//! For each device, the queue keeps the newest call and the newest other event of each chat, and a few silent events. Memory
+//! therefore depends on the number of chats, and not on how long a push service is down.
 //!
 //! Each waiting device has a task (`sender.rs`), which sees the device's `Events` through a watch channel. It handles the first
 //! event, calls `settle` to remove it, and calls `finish` when none is left.
@@ -65,12 +65,15 @@ pub(super) struct PendingEvent {
     pub may_be_stale: bool,
     /// For an edit that alerts in place of an unannounced message, the time of that message.
     pub stands_for: Option<i64>,
+    /// Whether it is a call whose ringing has been announced. It is announced again as missed, unless another event replaces it.
+    pub has_rung: bool,
 }
 
 /// The events that wait for one device. The fields are in the order in which they are handled.
 #[derive(Default)]
 pub(super) struct Events {
-    call: Option<PendingEvent>,
+    /// The newest event of each chat's call. The last one is the most urgent.
+    calls: Vec<PendingEvent>,
     /// The newest event of each chat, oldest first.
     chats: Vec<PendingEvent>,
     /// The silent event that makes the app connect.
@@ -79,12 +82,15 @@ pub(super) struct Events {
     clears: Vec<PendingEvent>,
     /// The silent event that updates the unread count on the app's icon.
     badge: Option<PendingEvent>,
+    /// The calls that ring on the device, oldest first.
+    rung: Vec<PendingEvent>,
 }
 
 impl Events {
     /// The event to handle first.
     pub fn first(&self) -> Option<&PendingEvent> {
-        self.call.as_ref().or(self.others().next())
+        let urgent = self.calls.last().or(self.others().next());
+        urgent.or(self.rung.first())
     }
 
     /// The events that are not calls.
@@ -94,7 +100,7 @@ impl Events {
     }
 
     fn all(&self) -> impl Iterator<Item = &PendingEvent> {
-        self.call.iter().chain(self.others())
+        self.calls.iter().chain(self.others()).chain(&self.rung)
     }
 
     /// Adds an event, or merges it with the one that it replaces. At the limit of `chats_max` chats, a new chat displaces the
@@ -119,10 +125,7 @@ impl Events {
         } else if event.summary.silent.is_some() {
             self.resume = Some(event);
         } else if event.summary.kind == Visible::Call {
-            let is_other_calling = self.call.as_ref().is_some_and(|call| !call.is_in(&sender));
-            if !(event.summary.message.is_cancelled_call && is_other_calling) {
-                self.call = Some(event);
-            }
+            self.add_call(event, chats_max);
         } else {
             // An edit makes no sound. But if it replaces the event of a message that has not been announced yet, the user would
             // never be alerted. It is then treated as a new message, provided that it is still unread when it is sent.
@@ -147,10 +150,24 @@ impl Events {
         }
     }
 
+    /// Replaces the event of the chat's call. A call that rings is more urgent than the end of another one.
+    fn add_call(&mut self, event: PendingEvent, chats_max: usize) {
+        self.calls.retain(|old| !old.is_in(&event.summary.sender));
+        self.rung.retain(|old| !old.is_in(&event.summary.sender));
+        if self.calls.len() >= chats_max {
+            self.calls.remove(0);
+        }
+        if event.summary.message.is_cancelled_call {
+            self.calls.insert(0, event);
+        } else {
+            self.calls.push(event);
+        }
+    }
+
     /// Whether a waiting event must not wait for the work on this one. A call interrupts everything else.
     pub fn interrupts(&self, event: &PendingEvent) -> bool {
-        let can_wait = event.summary.is_badge() || event.summary.clears();
-        self.call.as_ref().is_some_and(|call| !call.is(event))
+        let can_wait = event.summary.is_badge() || event.summary.clears() || event.has_rung;
+        self.calls.last().is_some_and(|call| !call.is(event))
             || (can_wait && (!self.chats.is_empty() || self.resume.is_some()))
     }
 }
@@ -170,6 +187,7 @@ impl PendingEvent {
             marker,
             may_be_stale: false,
             stands_for: None,
+            has_rung: false,
         }
     }
 
@@ -260,13 +278,32 @@ impl Queue {
         if !is_marked {
             self.markers_to_write.insert((key, event.marker));
         }
-        let chats_max = if self.event_count < EVENTS_MAX {
+        let chats_max = self.chats_max();
+        self.modify(key, |events| events.add(event, chats_max));
+        added
+    }
+
+    fn chats_max(&self) -> usize {
+        if self.event_count < EVENTS_MAX {
             CHATS_MAX
         } else {
             CHATS_MIN
-        };
-        self.modify(key, |events| events.add(event, chats_max));
-        added
+        }
+    }
+
+    /// Keeps a call whose ringing has been announced, unless a newer event has replaced it.
+    pub fn keep_rung(&mut self, key: DeviceKey, event: &PendingEvent) {
+        let chats_max = self.chats_max();
+        self.modify(key, |events| {
+            let Some(index) = events.calls.iter().position(|call| call.is(event)) else {
+                return;
+            };
+            let mut call = events.calls.remove(index);
+            call.has_rung = true;
+            if events.rung.len() < chats_max {
+                events.rung.push(call);
+            }
+        });
     }
 
     /// Changes a device's events, and schedules the removal of the markers that none of them needs any more.
@@ -290,7 +327,8 @@ impl Queue {
     /// Removes an event that needs no more work, unless a newer one has replaced it.
     pub fn settle(&mut self, key: DeviceKey, event: &PendingEvent) {
         self.modify(key, |events| {
-            events.call.take_if(|call| call.is(event));
+            events.calls.retain(|call| !call.is(event));
+            events.rung.retain(|call| !call.is(event));
             events.chats.retain(|chat| !chat.is(event));
             events.resume.take_if(|resume| resume.is(event));
             events.clears.retain(|clear| !clear.is(event));
@@ -475,6 +513,30 @@ mod tests {
             queue.take_to_delete(),
             [(KEY.account, MARKER, Timestamp(1_000))]
         );
+    }
+
+    #[test]
+    fn a_call_that_has_rung_waits_behind_messages_until_it_is_replaced() {
+        let mut queue = Queue::default();
+        let call = event(Visible::Call, 1);
+        let Added::First(events) = queue.add(KEY, call.clone(), true) else {
+            panic!("no task was asked for");
+        };
+        let first = || events.borrow().first().cloned().expect("waiting");
+        queue.keep_rung(KEY, &call);
+        assert!(first().has_rung);
+        assert!(queue.take_to_delete().is_empty());
+
+        let message = event(Visible::Message, 2);
+        queue.add(KEY, message.clone(), true);
+        assert_eq!(first().summary.at, 2);
+        queue.settle(KEY, &message);
+
+        let mut end = event(Visible::Call, 3);
+        Arc::make_mut(&mut end.summary).message.is_cancelled_call = true;
+        queue.add(KEY, end.clone(), true);
+        queue.settle(KEY, &end);
+        assert!(queue.finish(KEY));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use eider_storage::Error;
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
+use eider_xmpp::payload::calls::answered_call;
 use eider_xmpp::stanza::Stanza;
 
 use super::Push;
@@ -18,10 +19,13 @@ use crate::conversations::{Change, NO_STATES, Target, is_reply};
 use crate::sessions::SessionHandle;
 
 impl Push {
-    /// Examines a message that a session sends, for read markers (XEP-0333), declined invitations and replies.
+    /// Examines a message that a session sends, for read markers (XEP-0333), declined invitations, answered calls and replies.
     pub fn note_sent(self: &Arc<Self>, session: &Arc<SessionHandle>, to: &Jid, message: &Stanza) {
         if session.account.is_none() {
             return;
+        }
+        if let Some((id, answer)) = answered_call(message) {
+            return self.note_answer(&session.full, to, id, answer);
         }
         for child in message.children() {
             if child.is("displayed", ns::MARKERS) || child.is("acknowledged", ns::MARKERS) {

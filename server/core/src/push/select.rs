@@ -301,9 +301,7 @@ fn shown_as(stanza: &Stanza) -> Option<Visible> {
 /// A PushKit token must ring for every notification, and only a direct one can replace that of a cancelled call.
 fn can_show(device: &Device, kind: Visible, stanza: &Stanza) -> bool {
     match kind {
-        Visible::Call if cancelled_call(stanza).is_some() => {
-            device.direct.is_some() && !device.is_for_calls()
-        }
+        Visible::Call if cancelled_call(stanza).is_some() => device.replaces_calls(),
         Visible::Call => true,
         _ => !device.is_for_calls(),
     }

@@ -112,7 +112,8 @@ impl Sender {
             self.push.metrics.push("expired");
             return Step::Settled;
         }
-        if Instant::now() < pending.due_at {
+        if Instant::now() < pending.due_at || (pending.has_rung && pending.summary.is_ringing(now))
+        {
             return Step::Wait;
         }
         let Ok(account) = self.push.accounts.load(&self.account).await else {
@@ -132,9 +133,13 @@ impl Sender {
         let Some(device) = device.filter(|_| self.push.is_enabled(&self.account)) else {
             return Step::Settled;
         };
-        // A call that can still be answered is sent at once, even to a connected device.
-        if pending.summary.is_ringing(now) {
+        // A call that can still be answered is sent at once, even to a connected device. So is the end of its time, of which
+        // no stanza tells the device.
+        if pending.summary.is_ringing(now) || pending.has_rung {
             return Step::Send(account, device);
+        }
+        if pending.summary.is_answered_by(&device.resource) {
+            return Step::Settled;
         }
         // This is a registration for Apple's PushKit. iOS terminates an app that gets such a notification and does not ring.
         if device.is_for_calls() {
@@ -264,6 +269,7 @@ impl Sender {
             }
         }
         let (push, owner) = (&self.push, (&self.account, self.key.account));
+        let follows_call = push.follows_call(device, &summary);
         let outcome = tokio::select! {
             outcome = push.publish(owner, device, &summary) => outcome,
             // This event is sent again after the more urgent one.
@@ -289,8 +295,12 @@ impl Sender {
                 push.shown.confirm(self.key, &summary, shows_text);
             }
         }
-        for event in &covered {
-            push.queue.lock().settle(self.key, event);
+        if follows_call && matches!(outcome, Outcome::Accepted) {
+            push.queue.lock().keep_rung(self.key, pending);
+        } else {
+            for event in &covered {
+                push.queue.lock().settle(self.key, event);
+            }
         }
         if let Err(error) = push.count_refusals(owner, device, &outcome).await {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");

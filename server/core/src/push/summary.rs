@@ -4,13 +4,14 @@ use eider_config::push_services::PushTexts;
 use eider_storage::{AccountId, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
+use eider_xmpp::payload::calls::CallAnswer;
 use eider_xmpp::payload::preview::Attachment;
 use eider_xmpp::payload::visible::{Visible, cancelled_call, is_retraction};
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
 /// A call with a longer id is announced like a message.
-const CALL_ID_MAX: usize = 256;
+pub(super) const CALL_ID_MAX: usize = 256;
 /// A direct notification leaves out an id or an address that is longer.
 pub(super) const FIELD_BYTES_MAX: usize = 200;
 /// After this time the caller has given up, so the phone must not ring.
@@ -49,6 +50,9 @@ pub(super) struct MessageDetails {
     pub is_retraction: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_cancelled_call: bool,
+    /// Set in addition if the user's own device has ended the ringing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answered: Option<Answered>,
     /// The account that wrote a group chat message, unless the room keeps that secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub author: Option<BareJid>,
@@ -65,6 +69,14 @@ pub(super) struct MessageDetails {
     /// device.
     #[serde(skip)]
     pub badge: Option<u32>,
+}
+
+/// The answer of one of the user's devices to a call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Answered {
+    pub answer: CallAnswer,
+    /// The resource of that device.
+    pub resource: Option<String>,
 }
 
 /// The row of a stanza in the archive of its recipient or its room.
@@ -146,6 +158,17 @@ impl Summary {
         self.kind == Visible::Call
             && !self.message.is_cancelled_call
             && self.at > now.minus_seconds(RING_SECONDS).0
+    }
+
+    /// Whether this is about a call between two people, whose answer the server recognises.
+    pub(super) fn is_between_two(&self) -> bool {
+        self.proposal.is_some() && !self.is_group
+    }
+
+    /// Whether the device with this resource has answered the call itself.
+    pub(super) fn is_answered_by(&self, resource: &str) -> bool {
+        let answered = self.message.answered.as_ref();
+        answered.is_some_and(|one| one.resource.as_deref() == Some(resource))
     }
 
     /// The summary as JSON.

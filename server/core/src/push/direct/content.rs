@@ -9,6 +9,7 @@ use eider_base::clock;
 use eider_config::push_services::{PushDetail, PushTexts};
 use eider_storage::{AccountId, ArchiveFilter, Direction, PageRequest, RoomFound, Timestamp};
 use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::calls::CallAnswer;
 use eider_xmpp::payload::preview::Preview;
 use eider_xmpp::payload::visible::{Visible, is_retraction};
 use eider_xmpp::stanza::Stanza;
@@ -42,6 +43,8 @@ enum Kind {
     Retraction,
     Call,
     MissedCall,
+    AnsweredCall,
+    DeclinedCall,
     Invitation,
     ContactRequest,
     Read,
@@ -59,7 +62,13 @@ impl Kind {
             (None, Visible::Message) if summary.message.is_edit => Kind::Edit,
             (None, Visible::Message) => Kind::Message,
             (None, Visible::Call) if summary.is_ringing(clock::timestamp()) => Kind::Call,
-            (None, Visible::Call) => Kind::MissedCall,
+            (None, Visible::Call) => {
+                match summary.message.answered.as_ref().map(|one| one.answer) {
+                    Some(CallAnswer::Accepted) => Kind::AnsweredCall,
+                    Some(CallAnswer::Declined) => Kind::DeclinedCall,
+                    Some(CallAnswer::Busy) | None => Kind::MissedCall,
+                }
+            }
             (None, Visible::Invitation) => Kind::Invitation,
             (None, Visible::ContactRequest) => Kind::ContactRequest,
         }
@@ -72,6 +81,8 @@ impl Kind {
             Kind::Retraction => Some(&texts.retraction),
             Kind::Call => Some(&texts.call),
             Kind::MissedCall => Some(&texts.missed_call),
+            Kind::AnsweredCall => Some(&texts.answered_call),
+            Kind::DeclinedCall => Some(&texts.declined_call),
             Kind::Invitation => Some(&texts.invitation),
             Kind::ContactRequest => Some(&texts.contact_request),
             Kind::Read | Kind::Sync | Kind::Badge => None,
@@ -98,7 +109,10 @@ pub(super) struct Content {
 impl Content {
     /// Whether it only updates an earlier notification.
     pub fn is_quiet(&self) -> bool {
-        matches!(self.kind, Kind::Edit | Kind::Retraction)
+        matches!(
+            self.kind,
+            Kind::Edit | Kind::Retraction | Kind::AnsweredCall | Kind::DeclinedCall
+        )
     }
 
     pub fn is_badge(&self) -> bool {
@@ -116,14 +130,15 @@ impl Content {
     }
 
     /// Whether APNs should keep it for an offline device. APNs keeps only one notification, which must remain an alert. Only a
-    /// retraction may replace the alert of its own chat, whose text must no longer arrive.
+    /// retraction or the answer to a call may replace the alert of its own chat, which must no longer arrive.
     pub fn is_kept_by_apns(&self) -> bool {
-        self.is_alert() || (self.kind == Kind::Retraction && !self.follows_other_chat)
+        let withdraws = self.is_quiet() && self.kind != Kind::Edit;
+        self.is_alert() || (withdraws && !self.follows_other_chat)
     }
 
     pub fn ttl_seconds(&self) -> i64 {
         match self.kind {
-            Kind::Call => RING_SECONDS as i64,
+            Kind::Call | Kind::AnsweredCall | Kind::DeclinedCall => RING_SECONDS as i64,
             // FCM discards all of an offline device's messages once it has 100.
             Kind::Badge => 0,
             _ => TTL_SECONDS,
@@ -135,7 +150,9 @@ impl Content {
     pub fn topic(&self) -> Option<String> {
         match self.kind {
             Kind::Edit | Kind::Sync => None,
-            Kind::Call | Kind::MissedCall => Some(format!("{}call", self.tag)),
+            Kind::Call | Kind::MissedCall | Kind::AnsweredCall | Kind::DeclinedCall => {
+                Some(format!("{}call", self.tag))
+            }
             _ => Some(self.tag.clone()),
         }
     }
@@ -203,6 +220,8 @@ impl Lookups {
 
 fn details(account: &BareJid, summary: &Summary) -> Map<String, Value> {
     let mut details = Map::new();
+    // "video" follows "audio" in a proposal that has both.
+    let media = summary.proposal.as_ref().and_then(|call| call.media.last());
     for (name, value) in [
         ("account", Some(account.as_str())),
         ("chat", Some(summary.sender.bare_str())),
@@ -213,6 +232,7 @@ fn details(account: &BareJid, summary: &Summary) -> Map<String, Value> {
             "call_id",
             summary.proposal.as_ref().map(|call| call.id.as_str()),
         ),
+        ("call_media", media.map(String::as_str)),
     ] {
         if let Some(value) = value.filter(|value| value.len() <= FIELD_BYTES_MAX) {
             details.insert(name.to_owned(), json!(value));
