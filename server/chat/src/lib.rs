@@ -59,6 +59,7 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
         "sign_in": sign_in,
         "omemo": omemo,
         "encryption": host.is_some_and(|host| config.chat_encrypts(host)),
+        "calls": host.is_some_and(|host| config.chat_has_calls(host)),
         "domain": host.map(|host| &host.name),
         "registration": config.registration.enabled && host.is_some_and(registration),
     });
@@ -134,18 +135,9 @@ fn serve_embedded(config: &Config, request: &Request) -> Response {
         .strip_prefix("/chat/")
         .unwrap_or_default()
     {
-        "" | PAGE if !needs_converse(config, request.headers()) => PAGE,
+        "" | PAGE if !config.needs_converse(host_for(config, request.headers())) => PAGE,
         "" | PAGE | "classic" => CLASSIC_PAGE,
         name => name,
     };
     embedded::serve(name, request)
-}
-
-/// Whether the operator has chosen Converse, or has turned off something that the client library needs.
-fn needs_converse(config: &Config, headers: &HeaderMap) -> bool {
-    let is_chosen = config.web.classic_chat || config.web.omemo_directory.is_some();
-    let can_log_in = config.login.sasl2 && config.login.tokens && config.login.plain;
-    let has_features = host_for(config, headers)
-        .is_none_or(|host| host.has(Feature::Archive) && host.has(Feature::StreamManagement));
-    is_chosen || !can_log_in || !has_features
 }

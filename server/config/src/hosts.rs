@@ -78,6 +78,9 @@ section! {
         /// Whether `/chat` reads and answers end-to-end encrypted messages (OMEMO). If false, the invitation page asks app users
         /// to turn encryption off. Apps can still encrypt between each other, and so can Converse.js with `web.omemo_directory`.
         pub chat_encryption: bool = true,
+        /// Whether users can make and take audio and video calls in `/chat`. Calls between other apps are not affected. Most
+        /// calls across the internet need the relay in the `calls` section.
+        pub chat_calls: bool = true,
         /// Seconds after which contacts see a disconnected session, such as that of a sleeping phone, as offline. It stays in its
         /// rooms and can still be resumed. 0 shows it as online until it expires.
         pub show_offline_after_seconds: u32 = 0,

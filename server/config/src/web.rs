@@ -55,6 +55,21 @@ impl Config {
     pub fn chat_encrypts(&self, host: &Host) -> bool {
         host.chat_encryption && host.has(Feature::Pep) && self.web.omemo_directory.is_none()
     }
+
+    /// Whether `/chat` serves Converse.js, because the operator has chosen it, or has turned off something that the client library
+    /// needs.
+    pub fn needs_converse(&self, host: Option<&Host>) -> bool {
+        let is_chosen = self.web.classic_chat || self.web.omemo_directory.is_some();
+        let can_log_in = self.login.sasl2 && self.login.tokens && self.login.plain;
+        let has_features = host
+            .is_none_or(|host| host.has(Feature::Archive) && host.has(Feature::StreamManagement));
+        is_chosen || !can_log_in || !has_features
+    }
+
+    /// Whether the users of a host can call each other in `/chat`. Converse.js has no calls.
+    pub fn chat_has_calls(&self, host: &Host) -> bool {
+        host.chat_calls && !self.needs_converse(Some(host))
+    }
 }
 
 #[cfg(test)]

@@ -48,7 +48,28 @@ const REFUSED: Kind = Kind {
              `static-auth-secret`, and that both clocks are right",
 };
 
-pub const KINDS: &[&Kind] = &[&NO_ADDRESS, &BEHIND_NAT, &UNREACHABLE, &REFUSED];
+const NO_RELAY: Kind = Kind {
+    id: "calls-without-relay",
+    severity: Severity::Warning,
+    symptom: Symptom::Calls,
+    what: "the web client offers calls on {host}, but there is no TURN relay",
+    effect: "calls fail unless the two devices can reach each other directly, as in one local network",
+    remedy: "set `calls.enabled = true` or `calls.external_server` and restart, or set `chat_calls = false` under `[[hosts]]`",
+};
+
+pub const KINDS: &[&Kind] = &[&NO_RELAY, &NO_ADDRESS, &BEHIND_NAT, &UNREACHABLE, &REFUSED];
+
+/// Reports the first host whose web client offers calls without a relay. The users of `localhost` are on one machine.
+pub fn check_web_client(config: &Config) -> Option<Finding> {
+    // The operator's own web client may have no calls.
+    let serves_chat = !config.listeners.web.is_empty() && config.web.chat_directory.is_none();
+    if config.calls.is_on() || !serves_chat {
+        return None;
+    }
+    let mut hosts = config.hosts.iter();
+    let host = hosts.find(|host| host.name != "localhost" && config.chat_has_calls(host))?;
+    Some(NO_RELAY.finding(&[("host", &host.name)]))
+}
 
 fn ports(config: &Config) -> String {
     let calls = &config.calls;
@@ -104,5 +125,28 @@ pub async fn check_relay(dns: &Dns, config: &Config, info: &CallsInfo) -> Option
     {
         Error::Io(error) => Some(unreachable(&address, &error)),
         error @ Error::Refused(_) => Some(REFUSED.finding(&[("name", name), ("reason", &error)])),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_config::Host;
+
+    use super::*;
+
+    #[test]
+    fn calls_in_the_web_client_need_a_relay() {
+        let mut config = Config::default();
+        assert!(check_web_client(&config).is_none());
+
+        config.hosts.push(Host::named("example.org"));
+        assert!(check_web_client(&config).is_some());
+
+        config.calls.enabled = true;
+        assert!(check_web_client(&config).is_none());
+
+        config.calls.enabled = false;
+        config.hosts[1].chat_calls = false;
+        assert!(check_web_client(&config).is_none());
     }
 }

@@ -138,6 +138,7 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     findings.extend(file.and_then(|file| check_file_permissions(config, file)));
     findings.extend(check_data_directory(&config.data_directory));
     findings.extend(super::push::check(config));
+    findings.extend(super::calls::check_web_client(config));
     for ignored in config.ignored() {
         findings.push(IGNORED.finding(&[("key", &ignored.key), ("reason", &ignored.reason)]));
     }
@@ -238,12 +239,13 @@ mod tests {
         assert_eq!(
             ids(&found),
             [
+                "calls-without-relay",
                 "no-administrator",
                 "open-registration",
                 "new-mechanisms-only"
             ]
         );
-        assert!(found[0].remedy.contains("you@example.org"));
+        assert!(found[1].remedy.contains("you@example.org"));
     }
 
     #[test]
