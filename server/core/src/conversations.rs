@@ -14,6 +14,7 @@
 mod cache;
 mod change;
 mod entry;
+mod notices;
 mod recent_rooms;
 mod scan;
 mod state;
@@ -32,6 +33,7 @@ use self::cache::Cache;
 pub use self::change::{Change, StateWriter, Target};
 use self::entry::Entries;
 pub use self::entry::{Conversation, Place, index_after, total};
+pub use self::notices::Reaction;
 pub use self::recent_rooms::recent_subscriptions;
 pub use self::scan::{is_message, is_reply};
 pub(crate) use self::state::NO_STATES;
@@ -116,8 +118,13 @@ impl Conversations {
                 .and_then(Cache::decode)
                 .unwrap_or_default();
             let memberships = recent_rooms::read(&*self.storage, jid, &cache).await?;
+            let bookmarks = if memberships.items.is_empty() {
+                HashMap::new()
+            } else {
+                Bookmarked::read_all(&*self.storage, account.bare()).await?
+            };
             let rooms = self
-                .rooms(config, account, states, memberships.items)
+                .rooms(config, account, states, &bookmarks, memberships.items)
                 .await?;
 
             let mut update = Update::new(self, account.id, jid, cache);
@@ -128,16 +135,13 @@ impl Conversations {
                     tracing::debug!(account = jid, %error, "cannot store a conversation list");
                 }
             }
-            let mut entries = Entries {
+            let entries = Entries {
                 account: account.id,
                 states,
-                bookmarks: HashMap::new(),
+                bookmarks,
                 ids: &self.ids,
                 now: eider_base::clock::timestamp(),
             };
-            if !rooms.is_empty() {
-                entries.bookmarks = Bookmarked::read_all(&*self.storage, account.bare()).await?;
-            }
             let mut cache = update.cache;
             let mut items = Vec::with_capacity(cache.chats.len() + rooms.len());
             for room in &rooms {
@@ -173,6 +177,7 @@ impl Conversations {
         config: &Config,
         account: &CachedAccount,
         states: &States,
+        bookmarks: &HashMap<BareJid, Bookmarked>,
         memberships: Vec<RoomMembership>,
     ) -> Result<Vec<Room>, Error> {
         let jid = account.bare();
@@ -191,6 +196,8 @@ impl Conversations {
             // the user has left the room and not joined it since (`awaits_join`), but has subscribed to it, it is where that
             // subscription began. `floor` is the newest position that retention has deleted.
             let returned = subscription.filter(|_| states.awaits_join(&membership.jid));
+            let bookmark = bookmarks.get(membership.jid.as_str());
+            let bookmarked_nick = bookmark.and_then(|bookmark| bookmark.setting.nick.clone());
             rooms.push(Room {
                 id: membership.room.id,
                 last: membership.last,
@@ -198,6 +205,7 @@ impl Conversations {
                 hidden_up_to: readable.after,
                 start: returned.map_or(entry.since, |subscription| subscription.after),
                 blocked: account.blocked_occupants(&membership.jid),
+                nicks: entry.nick.iter().cloned().chain(bookmarked_nick).collect(),
                 is_subscribed: subscription.is_some(),
                 is_members_only: readable.is_members_only,
                 is_added_by_user: AddedBy::of(entry) == Some(AddedBy::User),
@@ -216,6 +224,33 @@ impl Conversations {
         let windows = [window_of(owner, position)];
         let mut pages = self.storage.conversation_rows(&windows).await?;
         Ok(pages.pop().and_then(|mut page| page.rows.pop()))
+    }
+
+    /// Reads the reactions of those conversations that have one, by address.
+    pub fn reactions<'a>(
+        &'a self,
+        page: &[&Conversation],
+    ) -> BoxFuture<'a, Result<HashMap<String, Reaction>, Error>> {
+        let (mut addresses, mut windows) = (Vec::new(), Vec::new());
+        for conversation in page {
+            if let Some(position) = conversation.reaction {
+                addresses.push(conversation.with.clone());
+                windows.push(window_of(conversation.owner, position));
+            }
+        }
+        Box::pin(async move {
+            let mut reactions = HashMap::new();
+            let mut addresses = addresses.into_iter();
+            for batch in windows.chunks(WINDOWS_MAX) {
+                let pages = self.storage.conversation_rows(batch).await?;
+                for (mut found, with) in pages.into_iter().zip(addresses.by_ref()) {
+                    if let Some(reaction) = found.rows.pop().and_then(Reaction::of) {
+                        reactions.insert(with, reaction);
+                    }
+                }
+            }
+            Ok(reactions)
+        })
     }
 
     /// Reads the latest message of each conversation, or its newest correction if it has one; `shown` is the position of that

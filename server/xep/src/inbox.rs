@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use eider_config::Feature;
 use eider_core::account::cache::CachedAccount;
-use eider_core::conversations::{self, Change, Conversation, Conversations, Mute, Place};
+use eider_core::conversations::{self, Change, Conversation, Conversations, Mute, Place, Reaction};
 use eider_core::messages::stanza_ids::imported_time;
 use eider_core::names;
 use eider_core::push::Push;
@@ -79,6 +79,7 @@ struct Entry<'a> {
     name: Option<&'a str>,
     /// The latest message.
     row: &'a ArchivedRow,
+    reaction: Option<&'a Reaction>,
     has_version: bool,
 }
 
@@ -147,6 +148,7 @@ fn details(conversation: &Conversation, name: Option<&str>) -> String {
     // A `Change` from the default state has the same XML form, with an attribute only for each value that is not the default.
     let differences = Change {
         mute: Some(state.mute).filter(|mute| *mute != Mute::Off),
+        mentions_only: state.is_mentions_only,
         pinned: state.is_pinned.then_some(true),
         archived: state.is_archived.then_some(true),
         read: state.is_marked_unread.then_some(false),
@@ -154,6 +156,7 @@ fn details(conversation: &Conversation, name: Option<&str>) -> String {
     };
     let element = differences
         .to_element()
+        .with_attr_opt("mentioned", conversation.is_mentioned.then_some("true"))
         .with_attr_opt("left", state.has_left.then_some("true"))
         .with_attr_opt("added-by", conversation.is_added_by_user.then_some("user"))
         .with_attr_opt("name", name);
@@ -161,6 +164,17 @@ fn details(conversation: &Conversation, name: Option<&str>) -> String {
         return String::new();
     }
     element.to_xml()
+}
+
+/// The element for somebody's reaction to one of the user's messages. `id` is the reaction's stanza-id.
+fn reaction_element(reaction: &Reaction, id: String) -> Element {
+    let mut element = Element::new("reaction", ns::EIDER_CONVERSATIONS)
+        .with_attr("id", id)
+        .with_attr("from", reaction.from.as_str());
+    for emoji in &reaction.emojis {
+        element.push(Element::new("emoji", ns::EIDER_CONVERSATIONS).with_text(emoji));
+    }
+    element
 }
 
 /// The error for an address that is not in the list. An incomplete list may have it later.
@@ -325,11 +339,15 @@ impl Inbox {
         let addresses: Vec<String> = page.iter().map(|(one, _)| one.with.clone()).collect();
         let names = names::visible(&self.conversations.accounts, account, &addresses).await;
         let names = names.map_err(|error| storage_error(&error))?;
+        let conversations: Vec<&Conversation> = page.iter().map(|(one, _)| *one).collect();
+        let reactions = self.conversations.reactions(&conversations).await;
+        let reactions = reactions.map_err(|error| storage_error(&error))?;
         for (conversation, row) in page {
             let entry = row.as_ref().map(|row| Entry {
                 conversation,
                 name: names.get(&conversation.with).map(String::as_str),
                 row,
+                reaction: reactions.get(&conversation.with),
                 has_version: has_versions,
             });
             if let Some(message) = entry.and_then(|entry| self.message(session, &entry, query_id)) {
@@ -369,6 +387,10 @@ impl Inbox {
             let version = self.version(entry.conversation, &content).to_string();
             let element = Element::new("version", ns::EIDER_CONVERSATIONS).with_text(version);
             content.push_str(&element.to_xml());
+        }
+        if let Some((reaction, position)) = entry.reaction.zip(entry.conversation.reaction) {
+            let id = self.conversations.ids.encode(*owner, position.0);
+            content.push_str(&reaction_element(reaction, id).to_xml());
         }
         let mut xml = format!(
             "<message{}{}><entry xmlns='{}' unread='{unread}'{}{id}>{content}</entry>",

@@ -45,6 +45,9 @@ inputs! {
         pub muted: Option<bool>,
         /// Mutes it for this many seconds.
         pub mute_seconds: Option<u32>,
+        /// Whether a room notifies only of mentions, or of every message if false.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub mentions_only: Option<bool>,
         /// Whether it is at the top of the list.
         pub pinned: Option<bool>,
         /// Whether it is archived. The next message ends that.
@@ -117,6 +120,7 @@ impl Operation for ConversationList {
                 name: names.get(&one.with).cloned(),
                 state: ConversationState::of(one),
                 unread: one.unread,
+                mentioned: one.is_mentioned,
                 stanza_id: service.ids.of(one.owner, archive, one.latest, &stanza),
                 at: date(one.at),
                 from: stanza.from().map(ToString::to_string),
@@ -184,6 +188,7 @@ impl Operation for ConversationSet {
         };
         let change = Change {
             mute,
+            mentions_only: self.mentions_only,
             pinned: self.pinned,
             archived: self.archived,
             read: self.read,
@@ -191,7 +196,8 @@ impl Operation for ConversationSet {
         };
         if change == Change::default() {
             let failure = Failure::new(FailureKind::Usage, "there is nothing to change".to_owned());
-            return Err(failure.hint("set muted, mute_seconds, pinned, archived, read or delete"));
+            return Err(failure
+                .hint("set muted, mute_seconds, mentions_only, pinned, archived, read or delete"));
         }
         // The change is sent as the IQ that a client of the account would send to its own bare JID.
         let request = change.to_element().with_attr("jid", with.bare_str());
@@ -231,6 +237,9 @@ pub struct ConversationEntry {
     pub state: ConversationState,
     /// The number of unread messages, up to 100.
     pub unread: u32,
+    /// Whether it is a room in which an unread message mentions the user.
+    #[serde(default)]
+    pub mentioned: bool,
     /// The id of the latest message in the account's or the room's archive.
     pub stanza_id: String,
     /// When that message was archived.
@@ -250,6 +259,8 @@ pub struct ConversationState {
     pub muted: bool,
     /// When the mute ends, if it does.
     pub muted_until: Option<String>,
+    /// Whether a room notifies only of mentions, or null if the user has not chosen.
+    pub mentions_only: Option<bool>,
     /// Whether it is at the top of the list.
     pub pinned: bool,
     /// Whether the user has archived it since its latest message.
@@ -266,6 +277,7 @@ impl ConversationState {
         ConversationState {
             muted: state.mute != Mute::Off,
             muted_until: state.mute.end().map(date),
+            mentions_only: state.is_mentions_only,
             pinned: state.is_pinned,
             archived: state.is_archived,
             marked_unread: state.is_marked_unread,

@@ -11,6 +11,7 @@ use foldhash::fast::FixedState;
 use serde::{Deserialize, Serialize};
 
 use super::UNREAD_MAX;
+use super::notices::Notices;
 use super::update::{CHATS_MAX, Room};
 
 /// The first byte of the stored form. A list in another format is computed again.
@@ -27,11 +28,18 @@ pub(super) struct Summary {
     /// Pairs of positions: a message, and its newest correction (XEP-0308). Only the latest message and the newest unread one
     /// need an entry.
     pub edits: Vec<(i64, i64)>,
+    /// They are stored in `StoredNotices`.
+    #[serde(skip)]
+    pub notices: Notices,
 }
 
 impl Summary {
     /// Adds the summary of older rows.
     pub fn append(&mut self, older: Summary) {
+        if self.latest.is_none() {
+            self.notices.reaction = older.notices.reaction;
+        }
+        self.notices.mention = self.notices.mention.or(older.notices.mention);
         self.latest = self.latest.or(older.latest);
         self.unread.extend(older.unread);
         self.unread.truncate(UNREAD_MAX);
@@ -56,6 +64,7 @@ impl Summary {
 
     pub fn mark_read(&mut self, up_to: i64) {
         self.unread.retain(|position| *position > up_to);
+        self.notices.mention = self.notices.mention.filter(|position| *position > up_to);
     }
 }
 
@@ -135,9 +144,46 @@ pub(super) struct Cache {
     pub chats: HashMap<String, Summary>,
     /// Rooms, by id, because a room's address can be reused.
     pub rooms: HashMap<i64, (SummarisedState, Summary)>,
-    /// Whether the least recent chats are left out. It is stored as a final byte, which version 0.3 ignores.
+    /// Whether the least recent chats are left out. It is stored as an additional byte, which version 0.3 ignores.
     #[serde(skip)]
     pub is_truncated: bool,
+}
+
+/// The notices of the conversations that have any. They are the end of the stored form, which version 0.5 ignores.
+#[derive(Default, Serialize, Deserialize)]
+struct StoredNotices {
+    chats: HashMap<String, Notices>,
+    rooms: HashMap<i64, Notices>,
+}
+
+impl StoredNotices {
+    fn of(cache: &Cache) -> StoredNotices {
+        let mut stored = StoredNotices::default();
+        for (with, summary) in &cache.chats {
+            if summary.notices != Notices::default() {
+                stored.chats.insert(with.clone(), summary.notices);
+            }
+        }
+        for (id, (_, summary)) in &cache.rooms {
+            if summary.notices != Notices::default() {
+                stored.rooms.insert(*id, summary.notices);
+            }
+        }
+        stored
+    }
+
+    fn add_to(self, cache: &mut Cache) {
+        for (with, notices) in self.chats {
+            if let Some(summary) = cache.chats.get_mut(&with) {
+                summary.notices = notices;
+            }
+        }
+        for (id, notices) in self.rooms {
+            if let Some((_, summary)) = cache.rooms.get_mut(&id) {
+                summary.notices = notices;
+            }
+        }
+    }
 }
 
 impl Cache {
@@ -148,13 +194,16 @@ impl Cache {
             Some(flag) => *flag != 0,
             None => cache.chats.len() >= CHATS_MAX,
         };
+        if let Some(Ok(notices)) = rest.get(1..).map(postcard::from_bytes::<StoredNotices>) {
+            notices.add_to(&mut cache);
+        }
         Some(cache)
     }
 
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = postcard::to_extend(self, vec![FORMAT]).expect("maps know their lengths");
         bytes.push(u8::from(self.is_truncated));
-        bytes
+        postcard::to_extend(&StoredNotices::of(self), bytes).expect("maps know their lengths")
     }
 }
 
@@ -168,11 +217,33 @@ mod tests {
             is_truncated: true,
             ..Cache::default()
         };
-        let mut bytes = cache.encode();
+        let bytes = cache.encode();
         assert!(Cache::decode(&bytes).unwrap().is_truncated);
         assert!(postcard::from_bytes::<Cache>(&bytes[1..]).is_ok());
 
-        bytes.pop();
-        assert!(!Cache::decode(&bytes).unwrap().is_truncated);
+        let older = postcard::to_extend(&cache, vec![FORMAT]).unwrap();
+        assert!(!Cache::decode(&older).unwrap().is_truncated);
+    }
+
+    #[test]
+    fn notices_are_stored_after_all_that_older_versions_read() {
+        let notices = Notices {
+            mention: Some(7),
+            reaction: Some(9),
+        };
+        let summary = Summary {
+            notices,
+            ..Summary::default()
+        };
+        let mut cache = Cache::default();
+        cache.rooms.insert(3, (SummarisedState::default(), summary));
+        let bytes = cache.encode();
+        assert_eq!(Cache::decode(&bytes).unwrap().rooms[&3].1.notices, notices);
+
+        let mut older = postcard::to_extend(&cache, vec![FORMAT]).unwrap();
+        older.push(0);
+        assert!(bytes.starts_with(&older));
+        let decoded = Cache::decode(&older).unwrap();
+        assert_eq!(decoded.rooms[&3].1.notices, Notices::default());
     }
 }

@@ -25,11 +25,13 @@ use crate::sessions::mailbox::Delivery;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Change {
     pub mute: Option<Mute>,
+    /// Whether a room notifies only of mentions, or of every message.
+    pub mentions_only: Option<bool>,
     pub pinned: Option<bool>,
     pub archived: Option<bool>,
     /// False marks the conversation as unread.
     pub read: Option<bool>,
-    /// Whether its history is hidden from the user. That also removes its other marks, but not a mute.
+    /// Whether its history is hidden from the user. That also removes its other marks, but not a mute or `mentions_only`.
     pub deletes: bool,
 }
 
@@ -58,6 +60,7 @@ impl Change {
         }
         Ok(Change {
             mute,
+            mentions_only: flag("mentions-only")?,
             pinned: flag("pinned")?,
             archived: flag("archived")?,
             read: flag("read")?,
@@ -72,6 +75,7 @@ impl Change {
         Element::new("conversation", ns::EIDER_CONVERSATIONS)
             .with_attr_opt("muted", text(self.mute.map(|mute| mute != Mute::Off)))
             .with_attr_opt("muted-until", end.map(|end| datetime::format_millis(end.0)))
+            .with_attr_opt("mentions-only", text(self.mentions_only))
             .with_attr_opt("pinned", text(self.pinned))
             .with_attr_opt("archived", text(self.archived))
             .with_attr_opt("read", text(self.read))
@@ -94,6 +98,9 @@ impl Change {
             // A bookmarked room is pinned in its bookmark. A second pin here would remain after a client has removed that one.
             flags.is_pinned = pinned && !target.is_bookmarked;
         }
+        if let Some(mentions_only) = self.mentions_only {
+            flags.is_mentions_only = (!target.is_bookmarked).then_some(mentions_only);
+        }
         if let Some(archived) = self.archived {
             flags.archived = last_id_if(archived);
         }
@@ -103,6 +110,7 @@ impl Change {
         if let Some(deleted) = last_id_if(self.deletes) {
             *flags = Flags {
                 deleted: Some(deleted),
+                is_mentions_only: flags.is_mentions_only,
                 ..Flags::default()
             };
         }
@@ -114,7 +122,7 @@ impl Change {
 pub struct Target<'a> {
     /// The stanza-id for [`Conversation::last`](super::Conversation::last), if the change needs the messages.
     pub last_id: Option<&'a str>,
-    /// Whether it has a bookmark, which then holds the pin (XEP-0469).
+    /// Whether it has a bookmark, which then holds the pin (XEP-0469) and the choice of notifications (XEP-0492).
     pub is_bookmarked: bool,
 }
 

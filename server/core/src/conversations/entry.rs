@@ -13,6 +13,7 @@ use eider_storage::{AccountId, Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 
 use super::cache::Summary;
+use super::notices::Notices;
 use super::state::{Bookmarked, State, States};
 use super::update::Room;
 use crate::messages::stanza_ids::StanzaIds;
@@ -36,6 +37,10 @@ pub struct Conversation {
     pub newest_unread: Option<Position>,
     /// The number of unread messages, up to 100. It is at least 1 if the user has marked the conversation as unread.
     pub unread: u32,
+    /// Whether it is a room in which an unread message mentions the user.
+    pub is_mentioned: bool,
+    /// The row with somebody's reaction to one of the user's messages, if that is newer than the latest message.
+    pub reaction: Option<Position>,
     pub state: State,
     /// Whether it is a room to whose messages the account is subscribed.
     pub is_subscribed: bool,
@@ -128,6 +133,7 @@ impl Entries<'_> {
         summary.mark_read(start.unwrap_or_default().0);
         if state.has_left {
             summary.unread.clear();
+            summary.notices = Notices::default();
         }
         Some(Conversation {
             with,
@@ -139,6 +145,8 @@ impl Entries<'_> {
             // `unread` has the newest message first.
             newest_unread: summary.unread.first().map(|one| summary.current(*one)),
             unread: (summary.unread.len() as u32).max(state.is_marked_unread.into()),
+            is_mentioned: summary.notices.mention.is_some(),
+            reaction: summary.notices.reaction.map(Position),
             state,
             is_subscribed,
             is_members_only: room.is_some_and(|room| room.is_members_only),

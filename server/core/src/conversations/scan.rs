@@ -21,6 +21,7 @@ use eider_xmpp::stanza::Stanza;
 
 use super::UNREAD_MAX;
 use super::cache::Summary;
+use super::notices::NoticeSearch;
 use super::update::Room;
 use crate::messages::stanza_ids::StanzaIds;
 use crate::messages::versions::{corrected_id, sender_ids};
@@ -84,6 +85,7 @@ pub(super) struct Scan {
     /// The occupants whose messages are left out.
     blocked: Vec<String>,
     rows_read: u32,
+    notices: NoticeSearch,
     /// The result so far: the time and position of the latest message, the positions of the unread ones (newest first), and
     /// `edits`, which pairs a message's position with that of its newest correction.
     pub found: Summary,
@@ -103,6 +105,7 @@ impl Scan {
         Scan {
             read_up_to: room.start.0,
             blocked: room.blocked.clone(),
+            notices: NoticeSearch::in_room(room.nicks.clone()),
             ..Scan::new(room.id, room.jid.clone(), room.hidden_up_to, last)
         }
     }
@@ -127,6 +130,7 @@ impl Scan {
             handled_calls: HashSet::new(),
             blocked: Vec::new(),
             rows_read: 0,
+            notices: NoticeSearch::default(),
             found: Summary::default(),
             is_done: false,
         }
@@ -151,9 +155,7 @@ impl Scan {
             self.process(row, account, ids);
             self.window.before = row.pos;
             self.rows_read += 1;
-            let is_past_unread =
-                row.pos.0 <= self.read_up_to || self.found.unread.len() == UNREAD_MAX;
-            if self.found.latest.is_some() && is_past_unread {
+            if self.needs_no_row_before(row.pos) {
                 self.is_done = true;
                 return;
             }
@@ -163,10 +165,11 @@ impl Scan {
         if !page.complete && !page.rows.is_empty() && !is_at_limit {
             return;
         }
-        // The range is exhausted, or the limit reached. If a marker, retraction or correction may name a message that `earlier`
-        // covers, discard that summary and read its rows again. Otherwise append it. A correction matters only if no newer unread
-        // message was found, because only the latest message and the newest unread one are shown.
+        // The range is exhausted, or the limit reached. If a marker, reaction, retraction or correction may name a message that
+        // `earlier` covers, discard that summary and read its rows again. Otherwise append it. A correction matters only if no
+        // newer unread message was found, because only the latest message and the newest unread one are shown.
         let needs_older_rows = !self.marked.is_empty()
+            || self.notices.awaits_target(self.rows_read)
             || self.has_retraction
             || !self.handled_calls.is_empty()
             || (!self.edits.is_empty() && self.found.unread.is_empty());
@@ -177,6 +180,27 @@ impl Scan {
                 self.found.mark_read(self.read_up_to);
                 self.is_done = true;
             }
+        }
+    }
+
+    /// Whether the result is complete, now that the row at `position` has been processed.
+    fn needs_no_row_before(&self, position: Position) -> bool {
+        let is_full = self.found.unread.len() == UNREAD_MAX
+            && !self
+                .notices
+                .awaits_mention(self.found.notices, self.rows_read);
+        self.found.latest.is_some()
+            && (position.0 <= self.read_up_to || is_full)
+            && !self.notices.awaits_target(self.rows_read)
+    }
+
+    fn add_unread(&mut self, position: i64, message: &Stanza, account: &str) {
+        if self.found.unread.len() < UNREAD_MAX {
+            self.found.unread.push(position);
+        }
+        let mention = &mut self.found.notices.mention;
+        if mention.is_none() && self.notices.is_mention(message, account, &self.with) {
+            *mention = Some(position);
         }
     }
 
@@ -194,7 +218,9 @@ impl Scan {
         // checks that itself and replaces the row with a tombstone (`<retracted/>`), so its retractions hide nothing here.
         let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
+        let mut reaction = None;
         for id in self.ids_of(row, &stanza, ids) {
+            reaction = reaction.max(self.notices.take_reactions(&id));
             // In a chat, the account's markers name the contact's messages, never its own.
             is_marked |= !is_own_side && self.marked.contains(&id);
             is_retracted |= self.retracted.remove(&(id, is_own_side)) && !is_room;
@@ -221,10 +247,16 @@ impl Scan {
             return;
         }
         let is_handled_call = !is_room && self.follow_call(&stanza, is_own);
+        if !is_own && self.found.latest.is_none() {
+            self.notices.add_reaction(row, &stanza);
+        }
         if is_message(&stanza) {
             self.found.latest.get_or_insert((row.at.0, row.pos.0));
+            if is_own {
+                self.found.notices.reaction = self.found.notices.reaction.max(reaction);
+            }
             if !is_own && !is_handled_call && row.pos.0 > self.read_up_to {
-                self.found.unread.push(row.pos.0);
+                self.add_unread(row.pos.0, &stanza, account);
             }
             // Only the latest message and the newest unread one are ever shown, so only their corrections are kept.
             if let Some(edit) = edit.filter(|_| self.found.may_show(row.pos.0)) {
@@ -258,10 +290,13 @@ impl Scan {
         sender_ids(stanza).into_iter().filter_map(take).max()
     }
 
-    /// The ids by which a newer marker or retraction can refer to a row: the stanza-id in a room, and the sender's id and
-    /// origin-id in a chat. They are not computed if no marker or retraction is waiting for a match.
+    /// The ids by which a newer marker, reaction or retraction can refer to a row: the stanza-id in a room, and the sender's id
+    /// and origin-id in a chat. They are not computed if none of those is waiting for a match.
     fn ids_of(&self, row: &ArchivedRow, stanza: &Stanza, ids: &StanzaIds) -> Vec<String> {
-        if self.marked.is_empty() && self.retracted.is_empty() {
+        if self.marked.is_empty()
+            && self.retracted.is_empty()
+            && !self.notices.awaits_target(self.rows_read)
+        {
             Vec::new()
         } else if self.is_room() {
             vec![ids.of(self.window.owner, &self.with, row.pos, stanza)]

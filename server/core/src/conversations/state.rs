@@ -56,6 +56,8 @@ impl Mute {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct State {
     pub mute: Mute,
+    /// Whether a room notifies only of mentions, if the user has chosen. By default, only a public one does.
+    pub is_mentions_only: Option<bool>,
     pub has_left: bool,
     pub is_pinned: bool,
     pub is_archived: bool,
@@ -77,6 +79,7 @@ pub(super) struct Flags {
     pub archived: Option<String>,
     pub unread: Option<String>,
     pub is_pinned: bool,
+    pub is_mentions_only: Option<bool>,
 }
 
 /// The choices of one account, by bare JID. `limits.private_bytes` limits their number.
@@ -137,6 +140,7 @@ impl States {
                     archived: id("archived"),
                     unread: id("unread"),
                     is_pinned: entry.attr("pinned").is_some(),
+                    is_mentions_only: entry.attr("mentions-only").and_then(boolean::parse),
                 };
                 states.flags.insert(jid, flags);
             }
@@ -149,8 +153,10 @@ impl States {
         let mut flags = Element::new(FLAGS, ns::EIDER_CONVERSATIONS);
         for (jid, chat_flags) in &self.flags {
             if *chat_flags != Flags::default() {
+                let mentions_only = chat_flags.is_mentions_only.map(|flag| flag.to_string());
                 let entry = Element::new("chat", ns::EIDER_CONVERSATIONS)
                     .with_attr("jid", jid.as_str())
+                    .with_attr_opt("mentions-only", mentions_only)
                     .with_attr_opt("deleted", chat_flags.deleted.as_deref())
                     .with_attr_opt("archived", chat_flags.archived.as_deref())
                     .with_attr_opt("unread", chat_flags.unread.as_deref())
@@ -188,6 +194,11 @@ impl States {
         self.mute(chat, now) != Mute::Off
     }
 
+    /// Whether the user wants only a room's mentions, or all its messages. The room's bookmark comes first.
+    pub fn is_mentions_only(&self, room: &str) -> Option<bool> {
+        self.flags.get(room)?.is_mentions_only
+    }
+
     /// Whether the user has left a room and not joined it since.
     pub fn awaits_join(&self, room: &str) -> bool {
         self.left.iter().any(|left| left == room)
@@ -217,10 +228,14 @@ impl States {
         is_subscribed: bool,
         now: Timestamp,
     ) -> State {
-        let is_never =
-            bookmark.is_some_and(|bookmark| bookmark.setting.notify == Some(Notify::Never));
+        let notify = bookmark.and_then(|bookmark| bookmark.setting.notify);
         State {
-            mute: if is_never {
+            is_mentions_only: match notify {
+                Some(Notify::OnMention) => Some(true),
+                Some(Notify::Always) => Some(false),
+                Some(Notify::Never) | None => self.is_mentions_only(chat),
+            },
+            mute: if notify == Some(Notify::Never) {
                 Mute::Always
             } else {
                 self.mute(chat, now)

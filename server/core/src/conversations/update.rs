@@ -46,6 +46,8 @@ pub(super) struct Room {
     pub start: Position,
     /// The addresses of the occupants that the account blocks, in order.
     pub blocked: Vec<String>,
+    /// The account's reserved nickname, and the one in its bookmark.
+    pub nicks: Vec<String>,
     pub is_subscribed: bool,
     pub is_members_only: bool,
     pub is_added_by_user: bool,

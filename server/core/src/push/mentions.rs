@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::explicit_mentions::{self, Mentioned};
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
@@ -66,12 +66,18 @@ impl Mentions {
         }
     }
 
+    /// Whether the message certainly mentions the account.
+    pub(crate) fn includes(&self, account: &str, room: &str, nicks: &[String]) -> bool {
+        let nicks: Vec<&str> = nicks.iter().map(String::as_str).collect();
+        self.verdict(account, room, &nicks) == Verdict::Notify
+    }
+
     /// Whether the message refers to the account or one of its nicknames, or has such a nickname in its text. `room` is the
     /// room's bare JID, and `nicks` are the nicknames that the account is known to use there.
-    pub(super) fn verdict(&self, account: &BareJid, room: &str, nicks: &[&str]) -> Verdict {
+    pub(super) fn verdict(&self, account: &str, room: &str, nicks: &[&str]) -> Verdict {
         let is_own = |jid: &Jid| match jid.resource() {
             Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
-            _ => jid.bare_str() == account.as_str(),
+            _ => jid.bare_str() == account,
         };
         // In a remote room, the account may use a nickname that this server does not know.
         let mut is_undecided = self.is_partial || (self.is_remote && nicks.is_empty());

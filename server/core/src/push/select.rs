@@ -263,7 +263,7 @@ fn select(
             continue;
         }
         let verdict = room.filter(|_| !clears).map_or(Verdict::Notify, |room| {
-            room_verdict(account.bare(), devices, device, stanza, room)
+            room_verdict(account, devices, device, stanza, room)
         });
         if verdict == Verdict::Notify && shown.is_some() {
             notified.push(device);
@@ -353,9 +353,9 @@ fn summarise(
 }
 
 /// Whether a device wants this group chat message. "Never" always wins. Otherwise the device's own rule for the room comes first,
-/// then the account's bookmark.
+/// then the account's bookmark, and then the conversation's state.
 fn room_verdict(
-    account: &BareJid,
+    account: &CachedAccount,
     devices: &Devices,
     device: &Device,
     stanza: &Stanza,
@@ -370,13 +370,16 @@ fn room_verdict(
     if device.omitted.contains(address) || choices.clone().any(|choice| choice == Notify::Never) {
         return Verdict::Skip;
     }
-    let wants_all = choices
-        .next()
-        .map_or(room.is_private, |choice| choice == Notify::Always);
+    let is_mentions_only = account.states().is_mentions_only(address);
+    let wants_all = match choices.next() {
+        Some(choice) => choice == Notify::Always,
+        None => is_mentions_only.map_or(room.is_private, |is_only| !is_only),
+    };
     if wants_all || room.is_mentioned {
         return Verdict::Notify;
     }
     let nicks = settings.filter_map(|setting| setting.nick.as_deref());
     let nicks: Vec<&str> = nicks.chain(room.nick.as_deref()).collect();
-    room.mentions.verdict(account, address, &nicks)
+    room.mentions
+        .verdict(account.bare().as_str(), address, &nicks)
 }

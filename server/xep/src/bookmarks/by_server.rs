@@ -14,6 +14,7 @@ use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::bookmarks::List;
+use eider_xmpp::payload::push::Notify;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::Bookmarks;
@@ -54,14 +55,15 @@ impl Bookmarks {
         stores.write(&list, None).await
     }
 
-    /// XEP-0469: pins or unpins a room in its bookmark. Returns false if it has none. Only the native node is written, because
-    /// the legacy copies do not get a bookmark's extensions.
-    pub(crate) async fn set_pinned(
+    /// Changes a room's pin (XEP-0469) and its notifications (XEP-0492) in its bookmark. Returns false if it has none. Only the
+    /// native node is written, because the legacy copies do not get a bookmark's extensions.
+    pub(crate) async fn set_extensions(
         &self,
         account: &BareJid,
         id: AccountId,
         room: &str,
-        is_pinned: bool,
+        is_pinned: Option<bool>,
+        notify: Option<Notify>,
     ) -> Result<bool, StanzaError> {
         let _guard = self.lock_of(id).lock_owned().await;
         let ids = [room.to_owned()];
@@ -75,9 +77,14 @@ impl Bookmarks {
         };
         let known = conference.child("extensions", ns::BOOKMARKS).cloned();
         let mut extensions = known.unwrap_or_else(|| Element::new("extensions", ns::BOOKMARKS));
-        extensions.retain_children(|child| !child.is("pinned", ns::PINNING));
-        if is_pinned {
-            extensions.push(Element::new("pinned", ns::PINNING));
+        if let Some(is_pinned) = is_pinned {
+            extensions.retain_children(|child| !child.is("pinned", ns::PINNING));
+            if is_pinned {
+                extensions.push(Element::new("pinned", ns::PINNING));
+            }
+        }
+        if let Some(notify) = notify {
+            notify.write(&mut extensions);
         }
         conference.retain_children(|child| !child.is("extensions", ns::BOOKMARKS));
         conference.push(extensions);

@@ -1,5 +1,6 @@
 //! The request with which a client or a backend mutes, pins, archives, reads or deletes a conversation. Reading is also published
-//! as a displayed marker (XEP-0490), and a room's pin in its bookmark (XEP-0469), so that standard clients see these changes.
+//! as a displayed marker (XEP-0490), and a room's pin and notifications in its bookmark (XEP-0469, XEP-0492), so that standard
+//! clients see these changes.
 
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{Change, Conversation, Target};
@@ -8,6 +9,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::push::Notify;
 
 use super::{Inbox, bad_request, unknown_anchor};
 use crate::{Answer, Request, storage_error};
@@ -42,13 +44,19 @@ impl Inbox {
             last_id: last_id.as_deref(),
             is_bookmarked: false,
         };
-        // Deleting a conversation also unpins it. If the conversation has a bookmark, `set_pinned` stores the pin there and
-        // returns true, so that the conversation's state does not keep a second one.
-        if let Some(is_pinned) = change.pinned.or(change.deletes.then_some(false)) {
-            let pinning =
-                self.bookmarks
-                    .set_pinned(account.bare(), account.id, chat.as_str(), is_pinned);
-            target.is_bookmarked = pinning.await?;
+        // Deleting a conversation also unpins it. If the conversation has a bookmark, `set_extensions` stores these settings
+        // there and returns true, so that the conversation's state does not keep a second copy.
+        let is_pinned = change.pinned.or(change.deletes.then_some(false));
+        let notify = match change.mentions_only {
+            Some(true) => Some(Notify::OnMention),
+            Some(false) => Some(Notify::Always),
+            None => None,
+        };
+        if is_pinned.is_some() || notify.is_some() {
+            target.is_bookmarked = self
+                .bookmarks
+                .set_extensions(account.bare(), account.id, chat.as_str(), is_pinned, notify)
+                .await?;
         }
         // The push service stores the new state, because it must then update the badges and notifications on the devices.
         match self

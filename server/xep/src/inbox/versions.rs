@@ -74,7 +74,10 @@ impl Inbox {
         let latest = ids.encode(conversation.owner, conversation.latest.0);
         let shown = ids.encode(conversation.owner, conversation.shown.0);
         let Conversation { with, unread, .. } = conversation;
-        let content = format!("{with}\0{latest}\0{shown}\0{unread}\0{details}");
+        let mut content = format!("{with}\0{latest}\0{shown}\0{unread}\0{details}");
+        if let Some(reaction) = conversation.reaction {
+            content.push_str(&ids.encode(conversation.owner, reaction.0));
+        }
 
         let hash = digest(&SHA256, content.as_bytes());
         let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");

@@ -77,27 +77,53 @@ impl Notify {
         }
     }
 
+    /// Makes this the setting in a bookmark's `<extensions/>`. Settings that do not apply to phones are kept.
+    pub fn write(self, extensions: &mut Element) {
+        let name = match self {
+            Notify::Always => "always",
+            Notify::OnMention => "on-mention",
+            Notify::Never => "never",
+        };
+        for version in [ns::NOTIFICATION_SETTINGS_0, ns::NOTIFICATION_SETTINGS] {
+            let known = extensions.child("notify", version).cloned();
+            if known.is_none() && version == ns::NOTIFICATION_SETTINGS_0 {
+                continue;
+            }
+            let mut notify = known.unwrap_or_else(|| Element::new("notify", version));
+            notify.retain_children(|setting| Notify::ranked(setting).is_none());
+            notify.push(Element::new(name, version));
+            extensions.retain_children(|child| !child.is("notify", version));
+            extensions.push(notify);
+        }
+    }
+
     /// XEP-0492 §3: the most specific setting for phones in `<notify/>`.
     fn most_specific(notify: &Element) -> Option<Notify> {
-        let ranked = notify.children().filter_map(|one| {
-            let identity = match one.attr("client-type") {
-                Some(kind) => (Some("client"), Some(kind)),
-                None => (one.attr("identity-category"), one.attr("identity-type")),
-            };
-            let rank = match identity {
-                (Some("client"), Some("phone")) => 2,
-                (Some("client"), None) => 1,
-                (None, None) => 0,
-                _ => return None,
-            };
-            match one.name() {
-                "always" => Some((rank, Notify::Always)),
-                "on-mention" => Some((rank, Notify::OnMention)),
-                "never" => Some((rank, Notify::Never)),
-                _ => None,
-            }
-        });
+        let ranked = notify.children().filter_map(Notify::ranked);
         Some(ranked.max_by_key(|(rank, _)| *rank)?.1)
+    }
+
+    /// A setting that applies to phones, after a number that is higher for a more specific one.
+    fn ranked(setting: &Element) -> Option<(u8, Notify)> {
+        let identity = match setting.attr("client-type") {
+            Some(kind) => (Some("client"), Some(kind)),
+            None => (
+                setting.attr("identity-category"),
+                setting.attr("identity-type"),
+            ),
+        };
+        let rank = match identity {
+            (Some("client"), Some("phone")) => 2,
+            (Some("client"), None) => 1,
+            (None, None) => 0,
+            _ => return None,
+        };
+        match setting.name() {
+            "always" => Some((rank, Notify::Always)),
+            "on-mention" => Some((rank, Notify::OnMention)),
+            "never" => Some((rank, Notify::Never)),
+            _ => None,
+        }
     }
 }
 
