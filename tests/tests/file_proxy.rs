@@ -23,7 +23,7 @@ const PEER: &str = "peer@far.example/x";
 /// A logged-in client, with the address of the proxy that it was given.
 pub struct User {
     client: Client,
-    proxy: SocketAddr,
+    pub proxy: SocketAddr,
 }
 
 impl User {
@@ -77,7 +77,7 @@ impl User {
 }
 
 /// Checks that `result` is an error whose text contains `reason`.
-fn fails<T>(result: Result<T>, reason: &str) -> Result<()> {
+pub fn fails<T>(result: Result<T>, reason: &str) -> Result<()> {
     let error = result.err().with_context(|| format!("no {reason}"))?;
     ensure!(error.to_string().contains(reason), "{error}");
     Ok(())
@@ -90,7 +90,7 @@ async fn read_to_end(socket: &mut TcpStream) -> Result<Vec<u8>> {
 }
 
 /// Sends bytes, half-closes, and returns what has arrived. The proxy may cut the sender off.
-async fn send([sender, receiver]: &mut [TcpStream; 2], bytes: &[u8]) -> Result<Vec<u8>> {
+pub async fn send([sender, receiver]: &mut [TcpStream; 2], bytes: &[u8]) -> Result<Vec<u8>> {
     let sending = async {
         let _ = sender.write_all(bytes).await;
         let _ = sender.shutdown().await;

@@ -53,6 +53,7 @@ mod postgres_rights;
 mod postgres_upgrade;
 mod proxies;
 mod pubsub;
+mod quotas;
 mod released;
 mod removal;
 mod round_trips;

@@ -96,6 +96,7 @@ pub mod notices;
 pub mod presence;
 pub mod profiles;
 pub mod pubsub;
+pub mod quotas;
 pub mod rebind;
 pub mod reports;
 mod request;
@@ -164,6 +165,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         notices::OPERATIONS,
         presence::OPERATIONS,
         pubsub::OPERATIONS,
+        quotas::OPERATIONS,
         reports::OPERATIONS,
         retraction::OPERATIONS,
         rooms::OPERATIONS,

@@ -5,6 +5,7 @@ mod erase;
 mod list;
 mod policy;
 mod profile;
+mod quota;
 mod spreadsheet;
 mod strangers;
 
@@ -105,6 +106,10 @@ pub enum User {
     Profile(profile::Profile),
     /// Show or change whom the accounts of a host or a group may talk to by default
     Policy(policy::Policy),
+    /// Show or change an account's upload and transfer quotas, and show its credit
+    Quota(quota::Quota),
+    /// Change an account's prepaid transfer credit, which is used once its monthly quota is spent
+    Credit(quota::Credit),
     /// Show an account and its sessions
     Show {
         /// The account, for example anna@example.org
@@ -181,6 +186,8 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::ClearHistory { account } => crate::clear_history::user(global, account).await,
         User::Profile(profile) => profile::run(global, profile).await,
         User::Policy(policy) => policy::run(global, policy).await,
+        User::Quota(quota) => quota::run(global, quota).await,
+        User::Credit(credit) => quota::change_credit(global, credit).await,
         User::Erase(erase) => erase::run(global, erase).await,
         User::Import(import) => spreadsheet::import(global, import).await,
         User::Export(export) => spreadsheet::export(global, export).await,

@@ -47,7 +47,8 @@ section! {
         /// Maximum transfers of one account per calendar month (UTC). This also limits the number of usage records.
         #[option(counted_per_cluster, range(1..=100_000_000))]
         pub monthly_transfers_per_account: u32 = 10_000,
-        /// Maximum bytes relayed for one account per calendar month. 0 means no limit.
+        /// Maximum bytes relayed for one account per calendar month. 0 means no limit. `eider user quota` changes it for one
+        /// account.
         #[option(counted_per_cluster)]
         pub monthly_bytes_per_account: u64 = 50 << 30,
         /// Maximum bytes relayed for all hosts together per calendar month. 0 means no limit.

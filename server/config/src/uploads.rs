@@ -17,6 +17,7 @@ section! {
         #[option(counted_per_item)]
         pub file_max_bytes: u64 = 100 << 20,
         /// Maximum total size of an account's files. A file that does not fit is refused, unless `evict_oldest` applies.
+        /// `eider user quota` changes it for one account.
         #[option(counted_per_cluster)]
         pub quota_bytes: u64 = 1 << 30,
         /// Whether an account's oldest files sent in messages are deleted to make room for new ones, without a warning. If unset,

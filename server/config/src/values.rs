@@ -205,9 +205,11 @@ const SIZES: &[(&[&str], u128)] = &[
     (&["kb"], 1_000),
     (&["mb"], 1_000_000),
     (&["gb"], 1_000_000_000),
+    (&["tb"], 1_000_000_000_000),
     (&["kib"], 1 << 10),
     (&["mib"], 1 << 20),
     (&["gib"], 1 << 30),
+    (&["tib"], 1 << 40),
 ];
 
 impl Unit {
@@ -242,6 +244,15 @@ fn expected(unit: Option<&Unit>) -> String {
         ),
         None => "must be a number".to_owned(),
     }
+}
+
+/// Parses a size as options have it, such as "1024" or "16 MiB".
+///
+/// # Errors
+/// The end of a sentence about the text, which says how to write a size.
+pub fn parse_size(text: &str) -> Result<u64, String> {
+    let unit = Unit::ALL.iter().find(|unit| unit.name == "bytes");
+    u64::try_from(quantity(text, unit)?).map_err(|_| "is too large".to_owned())
 }
 
 /// Parses a string such as "600" or "10 minutes", and converts it to the option's unit.

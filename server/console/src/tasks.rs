@@ -8,6 +8,7 @@ mod groups;
 pub mod hosts;
 mod import;
 mod invitations;
+mod quotas;
 mod reports;
 pub mod rooms;
 mod tokens;
@@ -60,6 +61,8 @@ const TASKS: &[Task] = &[
     task!("add-account", ops::users::UserAdd::NAME, accounts::add_form, accounts::add),
     task!("edit-account", ops::users::UserSet::NAME, accounts::edit_form, accounts::edit),
     task!("set-password", ops::users::UserPasswd::NAME, accounts::password_form, accounts::set_password),
+    task!("edit-quotas", ops::quotas::QuotaSet::NAME, quotas::edit_form, quotas::edit),
+    task!("add-credit", ops::quotas::CreditAdd::NAME, quotas::credit_form, quotas::add_credit),
     task!("import", ops::spreadsheets::UserImport::NAME, import::form, import::run),
     task!("print-codes", ops::invitations::InvitationReset::NAME, codes::form, codes::run),
     task!("invite", ops::invitations::InvitationCreate::NAME, invitations::form, invitations::run),

@@ -1,8 +1,8 @@
 //! The account page's list of a user's largest files, which she can delete to make room in her upload quota.
 
 use eider_base::clock;
-use eider_storage::{AccountId, Cause, Error, Upload};
-use eider_uploads::quota::size_text;
+use eider_storage::{AccountId, Cause, Error, UNLIMITED_BYTES, Upload};
+use eider_uploads::quota::{self, size_text};
 
 use crate::html::{Html, html};
 use crate::language::Texts;
@@ -50,8 +50,11 @@ pub async fn list(
         return Ok(Html::default());
     }
 
-    let quota = pages.config().uploads.quota_bytes;
-    let usage = format!("{} / {}", size_text(used), size_text(quota));
+    let config = pages.config();
+    let usage = match quota::of_account(&**storage, &config, account).await? {
+        UNLIMITED_BYTES => size_text(used),
+        max => format!("{} / {}", size_text(used), size_text(max)),
+    };
     let body = html!(
         "<p>{usage}</p><ul class='devices'>{items}</ul><p><small>{hint}</small></p>",
         usage = texts.files_used.with("number", usage),

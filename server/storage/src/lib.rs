@@ -55,6 +55,7 @@ mod pubsub_collections;
 mod pubsub_events;
 mod pubsub_last_items;
 mod push;
+mod quotas;
 mod reports;
 mod rooms;
 mod roster;
@@ -141,6 +142,9 @@ pub use pubsub_collections::{
 pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubPendingNode};
 pub use pubsub_last_items::{LAST_ITEMS_PAGE, LastItem, PubsubLastItems};
 pub use push::{MarkerKey, Push, PushDue, PushRegistration};
+pub use quotas::{
+    CREDIT_ENTRIES_MAX, Credit, CreditEntry, OwnQuotas, QuotaKind, Quotas, UNLIMITED_BYTES,
+};
 pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use rooms::{
     MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
@@ -194,6 +198,7 @@ pub trait Storage:
     + PubsubEvents
     + PubsubLastItems
     + Push
+    + Quotas
     + Reports
     + Rooms
     + SavedSessions

@@ -2,11 +2,15 @@
 //!
 //! A transfer reserves bytes from its quotas before it relays them, and returns the rest when it ends. The quotas therefore
 //! hold for any number of servers, and a crash loses at most one reservation.
+//!
+//! An account's [credit](crate::Credit) extends what it can reserve, but pays only for bytes that have been relayed beyond its
+//! quota, in the transaction that adds them to the record. So a credit needs no refund, and a repeated call charges nothing. The
+//! account's counter leaves these bytes out.
 
 use async_trait::async_trait;
 
 use crate::sql::{Row, Sql, Transaction, statement};
-use crate::{Cause, Error, HookEvent, Timestamp};
+use crate::{Cause, Error, HookEvent, Timestamp, UNLIMITED_BYTES};
 
 /// A reservation takes at most half of what is left of a quota, so that other transfers can run too. If half is less than this,
 /// it may take up to this many of the bytes that are left.
@@ -37,6 +41,7 @@ pub struct Transfer {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TransferQuotas {
     pub account_transfers: u64,
+    /// For accounts without their own quota.
     pub account_bytes: u64,
     pub host_bytes: u64,
     pub server_bytes: u64,
@@ -58,6 +63,7 @@ pub struct Reservation {
     pub is_first: bool,
     /// How many bytes it wants to relay from now on. With 0, it keeps what it has reserved.
     pub bytes: u64,
+    /// An ended transfer needs them too, because they decide whether the credit pays for its last bytes.
     pub quotas: TransferQuotas,
 }
 
@@ -121,6 +127,16 @@ pub trait Transfers: Sql {
         self.select(query).await?.all(read_transfer)
     }
 
+    /// The bytes of a month's quota that an account has spent, without those that running transfers have only reserved.
+    async fn transfer_spent(&self, account: &str, month: i64) -> Result<u64, Error> {
+        let sql = "SELECT CAST(bytes - (SELECT coalesce(sum(t.charged - t.bytes), 0) FROM transfer t
+                                        WHERE t.outcome IS NULL AND (t.account || '') = $1 AND t.month = $2) AS bigint)
+                   FROM transfer_usage WHERE month = $2 AND name = $1";
+        let rows = self.select(statement!(sql, account, month)).await?;
+        let spent: Option<i64> = rows.first(|row| row.get(0))?;
+        Ok(size(spent.unwrap_or(0)))
+    }
+
     /// At most `limit` records without an outcome that were last updated before this time.
     async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error> {
         let sql = format!("{SELECT} WHERE outcome IS NULL AND updated_at < $1 LIMIT $2");
@@ -166,29 +182,110 @@ fn read_transfer(row: &Row) -> Result<Transfer, Error> {
     })
 }
 
-/// The state of a transfer and its quota counters before an update.
+fn size(stored: i64) -> u64 {
+    stored.max(0).unsigned_abs()
+}
+
+/// The state of a transfer and its quotas before an update.
+#[derive(Default)]
 pub(crate) struct Stored {
-    /// The bytes charged to the transfer so far, and whether it has ended. `None` if it has no record.
-    pub record: Option<(i64, bool)>,
+    pub record: Option<StoredRecord>,
     /// The name, the bytes and the number of transfers of each of its counters that exists.
     pub usage: Vec<(String, i64, i64)>,
+    pub own: Option<OwnTerms>,
+    /// The month and the unused reservation of each running transfer of the account. It is read only with `own`.
+    pub reserved: Vec<(i64, i64)>,
+}
+
+pub(crate) struct StoredRecord {
+    /// The bytes that it has relayed or reserved.
+    pub charged: i64,
+    pub relayed: i64,
+    pub has_ended: bool,
+}
+
+/// The account's row in `account_quota`.
+pub(crate) struct OwnTerms {
+    pub account: i64,
+    pub quota: Option<i64>,
+    pub credit: i64,
+}
+
+impl Stored {
+    /// A counter's bytes and its number of transfers.
+    fn counter(&self, name: &str) -> (u64, u64) {
+        let found = self.usage.iter().find(|row| row.0 == name);
+        found.map_or((0, 0), |row| (size(row.1), size(row.2)))
+    }
+
+    /// The bytes that a quota of the configuration has left.
+    fn left(&self, name: &str, max: u64) -> u64 {
+        let max = if max == 0 { UNLIMITED_BYTES } else { max };
+        max.saturating_sub(self.counter(name).0)
+    }
+
+    fn funds(&self, transfer: &Transfer, default_quota: u64) -> Funds {
+        let own = self.own.as_ref();
+        let quota = match own.and_then(|own| own.quota) {
+            Some(quota) => size(quota),
+            None if default_quota == 0 => UNLIMITED_BYTES,
+            None => default_quota,
+        };
+        let credit = own.map_or(0, |own| size(own.credit));
+        let (mut in_this_month, mut in_other_months) = (0, 0);
+        for (month, bytes) in &self.reserved {
+            if *month == transfer.month {
+                in_this_month += size(*bytes);
+            } else {
+                in_other_months += size(*bytes);
+            }
+        }
+
+        let counted = self.counter(&transfer.account).0;
+        let unspent_quota = quota.saturating_sub(counted.saturating_sub(in_this_month));
+        // A transfer of another month has another quota, but the same credit.
+        let usable = unspent_quota.saturating_add(credit.saturating_sub(in_other_months));
+        Funds {
+            unspent_quota,
+            credit,
+            unreserved: usable.saturating_sub(in_this_month),
+        }
+    }
+}
+
+/// The bytes that an account can still transfer.
+struct Funds {
+    unspent_quota: u64,
+    credit: u64,
+    /// The part of both that no running transfer has reserved.
+    unreserved: u64,
 }
 
 /// The changes to write.
 pub(crate) struct Charge {
     /// The new total of bytes charged to the transfer.
     pub total: i64,
-    /// The increments of each quota counter.
-    pub added_bytes: i64,
+    /// The increments of the quota counters.
+    added_bytes: i64,
     pub added_transfers: i64,
+    /// The relayed bytes to subtract from the account's credit.
+    pub from_credit: i64,
 }
 
 impl Transfer {
-    /// The name and the host of each counter that it is charged to: the account's, the host's, and the whole server's, whose name
-    /// is empty.
-    pub(crate) fn counters(&self) -> [(&str, &str); 3] {
+    pub(crate) fn localpart(&self) -> &str {
+        self.account.split('@').next().unwrap_or_default()
+    }
+
+    /// The name, the host and the added bytes of each counter that it is charged to: the account's, the host's, and the whole
+    /// server's, whose name is empty.
+    pub(crate) fn counters(&self, charge: &Charge) -> [(&str, &str, i64); 3] {
         let (account, host) = (self.account.as_str(), self.host.as_str());
-        [(account, host), (host, host), ("", "")]
+        [
+            (account, host, charge.added_bytes - charge.from_credit),
+            (host, host, charge.added_bytes),
+            ("", "", charge.added_bytes),
+        ]
     }
 
     /// Decides what [`Transfers::transfer_store`] writes. `Err` holds the result to return without writing.
@@ -197,34 +294,32 @@ impl Transfer {
         request: Reservation,
         stored: &Stored,
     ) -> Result<Charge, Allowance> {
-        // A counter's bytes and its number of transfers.
-        let usage = |name: &str| {
-            let found = stored.usage.iter().find(|row| row.0 == name);
-            found.map_or((0, 0), |row| (row.1.max(0) as u64, row.2.max(0) as u64))
-        };
-        let (quotas, transfers) = (request.quotas, usage(&self.account).1);
-        let charged = match stored.record {
-            Some((charged, false)) => charged,
+        let (quotas, transfers) = (request.quotas, stored.counter(&self.account).1);
+        let (charged, relayed) = match &stored.record {
+            Some(record) if !record.has_ended => (record.charged, record.relayed),
             // The account has a limit (not 0), and has already started that many transfers.
             None if request.is_first && (1..=transfers).contains(&quotas.account_transfers) => {
                 return Err(Allowance::Exhausted(TransferQuota::AccountTransfers));
             }
-            None if request.is_first => 0,
+            None if request.is_first => (0, 0),
             _ => return Err(Allowance::Ended),
         };
+        let funds = stored.funds(self, quotas.account_bytes);
+        let newly_relayed = self.bytes.saturating_sub(size(relayed));
+        let beyond_quota = newly_relayed.saturating_sub(funds.unspent_quota);
+
         // An ended transfer is charged the bytes that it relayed. A running one is also charged its reservation.
         let mut total = self.bytes;
         if self.outcome.is_none() {
-            let still_reserved = (charged as u64).saturating_sub(self.bytes);
+            let still_reserved = size(charged).saturating_sub(self.bytes);
             let mut granted = request.bytes.saturating_sub(still_reserved);
-            let limits = [
-                (TransferQuota::AccountBytes, quotas.account_bytes),
-                (TransferQuota::HostBytes, quotas.host_bytes),
-                (TransferQuota::ServerBytes, quotas.server_bytes),
-            ];
-            let all = limits.into_iter().zip(self.counters());
-            for ((quota, max), (name, _)) in all.filter(|((_, max), _)| *max != 0) {
-                let left = max.saturating_sub(usage(name).0);
+            let of_host = stored.left(&self.host, quotas.host_bytes);
+            let of_server = stored.left("", quotas.server_bytes);
+            for (quota, left) in [
+                (TransferQuota::AccountBytes, funds.unreserved),
+                (TransferQuota::HostBytes, of_host),
+                (TransferQuota::ServerBytes, of_server),
+            ] {
                 if left == 0 && still_reserved == 0 && request.bytes > 0 {
                     return Err(Allowance::Exhausted(quota));
                 }
@@ -238,13 +333,22 @@ impl Transfer {
             total: total as i64,
             added_bytes: total as i64 - charged,
             added_transfers: stored.record.is_none().into(),
+            from_credit: beyond_quota.min(funds.credit) as i64,
         })
     }
 }
 
 // Both engines run these statements. SQLite numbers `$N` by first appearance, so the parameters must first appear in order.
 pub(crate) const READ_RECORD: &str =
-    "SELECT charged, outcome IS NOT NULL FROM transfer WHERE id = $1";
+    "SELECT charged, bytes, outcome IS NOT NULL FROM transfer WHERE id = $1";
+pub(crate) const READ_OWN_TERMS: &str =
+    "SELECT q.account, q.transfer_bytes, q.credit_bytes FROM account a JOIN account_quota q ON q.account = a.id
+     WHERE a.host = $1 AND a.localpart = $2";
+/// The concatenation makes it use the small index of running transfers, instead of reading all records of the account.
+pub(crate) const READ_RESERVED: &str =
+    "SELECT month, charged - bytes FROM transfer WHERE outcome IS NULL AND (account || '') = $1";
+/// On PostgreSQL, an administrator may have changed the credit since it was read.
+pub(crate) const SPEND_CREDIT: &str = "UPDATE account_quota SET credit_bytes = CASE WHEN credit_bytes > $1 THEN credit_bytes - $1 ELSE 0 END WHERE account = $2";
 pub(crate) const READ_USAGE: &str =
     "SELECT name, bytes, transfers FROM transfer_usage WHERE month = $1 AND name IN ($2, $3, '')";
 pub(crate) const WRITE_RECORD: &str =

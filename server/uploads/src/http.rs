@@ -17,7 +17,7 @@ use axum::routing::get;
 use eider_base::clock;
 use eider_base::tasks::run_to_completion;
 use eider_config::ConfigWatch;
-use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
+use eider_storage::{AccountId, Storage, UPLOAD_SLOT_SECONDS, Upload};
 use futures_util::StreamExt as _;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -105,9 +105,9 @@ impl UploadHttpState {
         Err(NO_SUCH_FILE)
     }
 
-    async fn eviction_limit(&self) -> Result<u64, Refusal> {
+    async fn eviction_limit(&self, account: AccountId) -> Result<u64, Refusal> {
         let config = self.config.borrow().clone();
-        let limit = quota::eviction_limit(&*self.storage, &config).await;
+        let limit = quota::eviction_limit(&*self.storage, &config, account).await;
         limit.map_err(lookup_failed)
     }
 }
@@ -120,6 +120,7 @@ fn lookup_failed(error: eider_storage::Error) -> Refusal {
 /// An admitted upload, and the temporary file that receives it.
 struct PendingUpload {
     id: String,
+    account: AccountId,
     size: u64,
     /// The content type that the client sent.
     content_type: Option<String>,
@@ -191,6 +192,7 @@ async fn admit(
     let incoming = folder.begin(&id, upload.size).await;
     Ok(PendingUpload {
         id,
+        account: upload.account,
         size: upload.size,
         content_type: content_type.map(str::to_owned),
         incoming: incoming.map_err(|error| write_failed(&error))?,
@@ -252,7 +254,7 @@ async fn commit_upload(
     let synced = pending.incoming.sync().await;
     synced.map_err(|error| write_failed(&error))?;
     let (id, content_type) = (pending.id.as_str(), pending.content_type.as_deref());
-    let quota = state.eviction_limit().await?;
+    let quota = state.eviction_limit(pending.account).await?;
     let storage = &state.storage;
     let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
     match stored.await {
@@ -359,8 +361,8 @@ async fn finalise(state: Arc<UploadHttpState>, id: String) -> Result<(), Refusal
     let Backend::Bucket(bucket) = state.store()?.backend() else {
         return Ok(());
     };
-    let quota = state.eviction_limit().await?;
-    let taken = direct_uploads::finalize(bucket, &*state.storage, &id, quota).await;
+    let config = state.config.borrow().clone();
+    let taken = direct_uploads::finalize(bucket, &*state.storage, &id, &config).await;
     taken.map(drop).map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
         UNAVAILABLE

@@ -1,9 +1,22 @@
-//! Decides what a full quota does: it refuses the new file, or *evicts* the account's oldest ones.
+//! An account's upload quota, and what it does when it is full: it refuses the new file, or *evicts* the account's oldest ones.
 
 use eider_config::Config;
-use eider_storage::{Error, Storage};
+use eider_storage::{AccountId, Error, Storage};
 
 use crate::store::owner;
+
+/// The maximum total size of an account's files: its own quota, or else that of the configuration.
+///
+/// # Errors
+/// If the database cannot be read.
+pub async fn of_account(
+    storage: &dyn Storage,
+    config: &Config,
+    account: AccountId,
+) -> Result<u64, Error> {
+    let own = storage.quota_get(account).await?.upload;
+    Ok(own.unwrap_or(config.uploads.quota_bytes))
+}
 
 /// Whether old files make room. An upgraded installation keeps that behaviour until its operator decides.
 ///
@@ -20,9 +33,13 @@ pub async fn evicts(storage: &dyn Storage, config: &Config) -> Result<bool, Erro
 ///
 /// # Errors
 /// If the database cannot be read.
-pub async fn eviction_limit(storage: &dyn Storage, config: &Config) -> Result<u64, Error> {
+pub(crate) async fn eviction_limit(
+    storage: &dyn Storage,
+    config: &Config,
+    account: AccountId,
+) -> Result<u64, Error> {
     if evicts(storage, config).await? {
-        Ok(config.uploads.quota_bytes)
+        of_account(storage, config, account).await
     } else {
         Ok(u64::MAX)
     }

@@ -284,10 +284,11 @@ async fn reserve(
 ) -> Result<(), StanzaError> {
     let uploads = &config.uploads;
     let evicts = quota::evicts(storage, config).await;
+    let bytes_max = quota::of_account(storage, config, upload.account).await;
     let limits = UploadLimits {
         evicts: evicts.map_err(|error| storage_error(&error))?,
         per_day: uploads.files_per_day,
-        bytes_max: uploads.quota_bytes,
+        bytes_max: bytes_max.map_err(|error| storage_error(&error))?,
         lasting_bytes_max: uploads.lasting_quota_bytes,
         host_bytes_max: host.upload_quota_bytes,
     };

@@ -150,6 +150,9 @@ import-batch {"request":"import-batch","owner":"a@one.example","is_room":false,"
 import-file {"request":"import-file","owner":"a@one.example","upload":{"url_path":"/hunter2/a","name":"a","content_type":"a/b","size":1,"at":1,"file":"/a","purpose":"ephemeral","expires_at":2}}
 import-compare {"request":"import-compare","owner":"a@one.example","is_room":false,"records":[{"v_card":{"xml":"hunter2"}}],"after":"a"}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
+quota-show {"request":"quota-show","account":"a@one.example"}
+quota-set {"request":"quota-set","account":"a@localhost","upload":"5 GiB","transfer":"default"}
+credit-add {"request":"credit-add","account":"a@localhost","bytes":5,"reference":"r"}
 upload-create {"request":"upload-create","account":"a@one.example","name":"hunter2","bytes":5}
 upload-list {"request":"upload-list","account":"a@one.example","after":"1","limit":5}
 upload-delete {"request":"upload-delete","file":"hunter2","host":"one.example"}

@@ -11,6 +11,7 @@ use eider_admin::operations::erasure::UserErase;
 use eider_admin::operations::invitations::InvitationReset;
 use eider_admin::operations::messages::MessageSend;
 use eider_admin::operations::presence::UserPresence;
+use eider_admin::operations::quotas::{QuotaInfo, QuotaShow};
 use eider_admin::operations::rebind::UserRebind;
 use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rosters::{RosterRemove, RosterSet, RosterShow};
@@ -32,11 +33,12 @@ use crate::view::{Details, Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
 
 /// The tabs of an account: their parameter, label and operation.
-const TABS: [(&str, &str, &str); 4] = [
+const TABS: [(&str, &str, &str); 5] = [
     ("summary", "Summary", UserFind::NAME),
     ("devices", "Devices", ClientList::NAME),
     ("contacts", "Contacts", RosterShow::NAME),
     ("uploads", "Uploads", UploadList::NAME),
+    ("quotas", "Quotas", QuotaShow::NAME),
 ];
 
 /// A choice of the filter "Only": its value, its label, and how it narrows the list.
@@ -292,6 +294,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         Some("devices") => devices(&visit, name).await,
         Some("contacts") => contacts(&visit, name).await,
         Some("uploads") => files(&visit, name).await,
+        Some("quotas") => quotas(&visit, name).await,
         _ => sessions_section(&visit, name).await,
     };
     let mut page = Page::new(name, "")
@@ -407,6 +410,39 @@ async fn files(visit: &Visit, account: &str) -> Option<Section> {
         let columns = ["File", "Size", "Uploaded", ""];
         Table::new(&columns, rows, "This account has no files.").pages(pages)
     })
+}
+
+async fn quotas(visit: &Visit, account: &str) -> Option<Section> {
+    let show = QuotaShow {
+        account: account.to_owned(),
+    };
+    let found = visit.call(show).await;
+    let section = Section::of("Quotas", found, |info: QuotaInfo| {
+        let size = |bytes: Option<u64>| cell::size(bytes.unwrap_or_default());
+        let limit = |bytes: Option<u64>, is_default: bool| {
+            let note = if is_default {
+                "the server's default"
+            } else {
+                ""
+            };
+            bytes
+                .map_or_else(|| text("Unlimited"), cell::size)
+                .note(note)
+        };
+        let upload = limit(info.upload_quota_bytes, info.upload_quota_is_default);
+        let transfer = limit(info.transfer_quota_bytes, info.transfer_quota_is_default);
+        Details::new([
+            ("Upload quota", upload),
+            ("Uploaded files", size(info.upload_used_bytes)),
+            ("Transfer quota per month", transfer),
+            ("Used in this month", size(info.transfer_used_bytes)),
+            ("Transfer credit", size(info.credit_bytes)),
+        ])
+    })?;
+    let about = [("account", account)];
+    let edit = visit.task("Change quotas", "edit-quotas", &about);
+    let add = visit.task("Add credit", "add-credit", &about);
+    Some(section.action(edit).action(add))
 }
 
 /// The uploads page. Files are stored by account, so it lists the accounts until one is chosen.

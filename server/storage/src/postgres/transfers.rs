@@ -4,8 +4,43 @@ use async_trait::async_trait;
 
 use super::pool::PooledConnection;
 use super::{Postgres, get, hooks};
-use crate::transfers::{ADD_USAGE, READ_RECORD, READ_USAGE, Stored, WRITE_RECORD};
+use crate::transfers::{
+    ADD_USAGE, OwnTerms, READ_OWN_TERMS, READ_RECORD, READ_RESERVED, READ_USAGE, SPEND_CREDIT,
+    Stored, StoredRecord, WRITE_RECORD,
+};
 use crate::{Allowance, Error, HookEvent, Reservation, Transfer, Transfers};
+
+async fn read(pooled: &mut PooledConnection, new: &Transfer) -> Result<Stored, Error> {
+    let mut stored = Stored::default();
+    let statement = sqlx::query(READ_RECORD).bind(&new.id);
+    if let Some(row) = pooled.optional(statement).await? {
+        stored.record = Some(StoredRecord {
+            charged: get(&row, 0)?,
+            relayed: get(&row, 1)?,
+            has_ended: get(&row, 2)?,
+        });
+    }
+    let statement = sqlx::query(READ_USAGE).bind(new.month).bind(&new.account);
+    for row in pooled.all(statement.bind(&new.host)).await? {
+        let counter = (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?);
+        stored.usage.push(counter);
+    }
+
+    let statement = sqlx::query(READ_OWN_TERMS).bind(&new.host);
+    let Some(row) = pooled.optional(statement.bind(new.localpart())).await? else {
+        return Ok(stored);
+    };
+    stored.own = Some(OwnTerms {
+        account: get(&row, 0)?,
+        quota: get(&row, 1)?,
+        credit: get(&row, 2)?,
+    });
+    let statement = sqlx::query(READ_RESERVED).bind(&new.account);
+    for row in pooled.all(statement).await? {
+        stored.reserved.push((get(&row, 0)?, get(&row, 1)?));
+    }
+    Ok(stored)
+}
 
 async fn store(
     pooled: &mut PooledConnection,
@@ -16,21 +51,7 @@ async fn store(
     // One global lock is enough, because all transfers update the server's counter anyway.
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('transfer_usage', 2))";
     pooled.execute(sqlx::query(lock)).await?;
-    let mut stored = Stored {
-        record: None,
-        usage: Vec::new(),
-    };
-    if let Some(row) = pooled
-        .optional(sqlx::query(READ_RECORD).bind(&new.id))
-        .await?
-    {
-        stored.record = Some((get(&row, 0)?, get(&row, 1)?));
-    }
-    let statement = sqlx::query(READ_USAGE).bind(new.month).bind(&new.account);
-    for row in pooled.all(statement.bind(&new.host)).await? {
-        let counter = (get(&row, 0)?, get(&row, 1)?, get(&row, 2)?);
-        stored.usage.push(counter);
-    }
+    let stored = read(pooled, new).await?;
     let charge = match new.charge(reservation, &stored) {
         Ok(charge) => charge,
         Err(refusal) => return Ok(refusal),
@@ -47,12 +68,16 @@ async fn store(
         .bind(&new.outcome)
         .bind(charge.total);
     pooled.execute(statement).await?;
-    for (name, host) in new.counters() {
+    for (name, host, bytes) in new.counters(&charge) {
         let statement = sqlx::query(ADD_USAGE).bind(new.month).bind(name).bind(host);
-        let statement = statement
-            .bind(charge.added_bytes)
-            .bind(charge.added_transfers);
+        let statement = statement.bind(bytes).bind(charge.added_transfers);
         pooled.execute(statement).await?;
+    }
+    if let Some(own) = &stored.own
+        && charge.from_credit > 0
+    {
+        let statement = sqlx::query(SPEND_CREDIT).bind(charge.from_credit);
+        pooled.execute(statement.bind(own.account)).await?;
     }
     hooks::insert(pooled, events).await?;
     Ok(Allowance::UpTo(charge.total as u64))

@@ -13,10 +13,10 @@
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
-use crate::owners::Export::No;
+use crate::owners::Export::{No, Yes};
 use crate::owners::OfAccount::{Erased, Kept, Removed};
-use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays};
-use crate::owners::Rows::Address;
+use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays, WithOwner};
+use crate::owners::Rows::{Address, Id};
 use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
 
 /// `id` is the hash of the token's secret. An empty `hosts` means all hosts.
@@ -164,6 +164,36 @@ pub(super) const TRANSFER_USAGE: Table = Table {
         ("host", Text),
         ("bytes", Integer),
         ("transfers", Integer),
+    ],
+};
+
+/// An account's own quotas, and its prepaid transfer credit.
+pub(super) const ACCOUNT_QUOTA: Table = Table {
+    name: "account_quota",
+    key: 1,
+    account: &[Removed(Id("account"))],
+    host: WithOwner,
+    export: Yes,
+    columns: &[
+        ("account", Integer),
+        ("upload_bytes", Integer),
+        ("transfer_bytes", Integer),
+        ("credit_bytes", Integer),
+    ],
+};
+
+/// The latest changes of each credit.
+pub(super) const CREDIT_ENTRY: Table = Table {
+    name: "credit_entry",
+    key: 2,
+    account: &[Removed(Id("account"))],
+    host: WithOwner,
+    export: Yes,
+    columns: &[
+        ("account", Integer),
+        ("reference", Text),
+        ("bytes", Integer),
+        ("at", Integer),
     ],
 };
 

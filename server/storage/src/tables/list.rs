@@ -368,6 +368,8 @@ pub const TABLES: &[Table] = &[
     admin::REPORTED_MESSAGE,
     admin::TRANSFER,
     admin::TRANSFER_USAGE,
+    admin::ACCOUNT_QUOTA,
+    admin::CREDIT_ENTRY,
     Table {
         name: "captcha_attempt",
         key: 1,

@@ -25,6 +25,7 @@ pub mod pubsub;
 pub mod pubsub_collections;
 pub mod pubsub_events;
 pub mod push;
+pub mod quotas;
 pub mod recent;
 pub mod reports;
 pub mod rooms;
@@ -175,6 +176,7 @@ async fn topics_as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> Vec<(&'stat
     calls.extend(push::as_stranger(s, eve).await);
     calls.extend(uploads::as_stranger(s, eve).await);
     calls.extend(imports::as_stranger(s, eve).await);
+    calls.extend(quotas::as_stranger(s, eve).await);
     calls
 }
 
@@ -246,6 +248,8 @@ macro_rules! conformance {
             reports::copies_last_until_expiry_erasure_or_the_end_of_their_report,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,
+            quotas::own_quotas_replace_those_of_the_configuration, quotas::each_reference_changes_a_credit_once,
+            quotas::a_credit_pays_once_for_bytes_beyond_the_quota,
             reports::received_reports_displace_no_others_and_closed_ones_are_hidden,
             clients::clients_are_kept_updated_and_forgotten,
             clients::keys_are_upgraded_only_if_unchanged,

@@ -2,9 +2,11 @@
 //! keys.
 
 use eider_base::clock;
+use eider_config::Config;
 use eider_storage::Storage;
 
 use super::{BlobStore as _, Bucket, Error, is_specific_type};
+use crate::quota;
 
 /// What [`finalize`] has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +27,7 @@ pub async fn finalize(
     bucket: &Bucket,
     storage: &dyn Storage,
     id: &str,
-    bytes_max: u64,
+    config: &Config,
 ) -> Result<Slot, Error> {
     let unusable = |error| Error::Store(bucket.place(), error);
     let _lock = bucket.lock_for_finalising(id).await;
@@ -48,6 +50,7 @@ pub async fn finalize(
                 }
                 let kind = arrival.content_type.filter(|kind| is_specific_type(kind));
                 let kind = kind.as_deref();
+                let bytes_max = quota::eviction_limit(storage, config, upload.account).await?;
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
                     // Another cluster member finalised it first, or the account was deleted. The next call finds out which.
                     return Ok(Slot::Valid);

@@ -61,7 +61,7 @@ impl Outcome {
 }
 
 /// The calendar month in UTC, for example 202603.
-fn month(at: Timestamp) -> i64 {
+pub fn month(at: Timestamp) -> i64 {
     let at = OffsetDateTime::from(at.to_system());
     i64::from(at.year()) * 100 + i64::from(u8::from(at.month()))
 }
@@ -73,6 +73,16 @@ fn option(quota: TransferQuota) -> &'static str {
         TransferQuota::AccountBytes => "file_proxy.monthly_bytes_per_account",
         TransferQuota::HostBytes => "file_proxy_monthly_bytes",
         TransferQuota::ServerBytes => "file_proxy.monthly_bytes",
+    }
+}
+
+fn quotas(config: &Config, host: &str) -> TransferQuotas {
+    let host = config.host(host);
+    TransferQuotas {
+        account_transfers: config.file_proxy.monthly_transfers_per_account.into(),
+        account_bytes: config.file_proxy.monthly_bytes_per_account,
+        host_bytes: host.map_or(0, |host| host.file_proxy_monthly_bytes),
+        server_bytes: config.file_proxy.monthly_bytes,
     }
 }
 
@@ -153,18 +163,13 @@ impl Meter {
     async fn reserve(&mut self, bytes: u64) -> Result<Allowance, Error> {
         let config = self.proxy.config.borrow().clone();
         let host = config.host(&self.record.host);
-        let Some(host) = host.filter(|host| config.file_proxy_domain(host).is_some()) else {
+        if host.is_none_or(|host| config.file_proxy_domain(host).is_none()) {
             return Ok(Allowance::Ended);
-        };
+        }
         let reservation = Reservation {
             is_first: self.reserved == 0,
             bytes,
-            quotas: TransferQuotas {
-                account_transfers: config.file_proxy.monthly_transfers_per_account.into(),
-                account_bytes: config.file_proxy.monthly_bytes_per_account,
-                host_bytes: host.file_proxy_monthly_bytes,
-                server_bytes: config.file_proxy.monthly_bytes,
-            },
+            quotas: quotas(&config, &self.record.host),
         };
         self.record.updated_at = clock::timestamp();
         let storage = &self.proxy.storage;
@@ -207,7 +212,11 @@ async fn end(
 ) -> Result<(), Error> {
     record.outcome = Some(outcome.as_str().to_owned());
     let events = hooks::transfer_events(storage, config, record).await?;
-    let stored = storage.transfer_store(record, Reservation::default(), &events);
+    let nothing_more = Reservation {
+        quotas: quotas(config, &record.host),
+        ..Reservation::default()
+    };
+    let stored = storage.transfer_store(record, nothing_more, &events);
     stored.await.map(drop)
 }
 

@@ -6,8 +6,9 @@ use eider_core::account::{assigned_names, profile, user_search};
 use eider_core::added_by::AddedBy;
 use eider_muc::RoomConfig;
 use eider_storage::{
-    AccountId, AccountSource, ContactPolicy, DevicePassword, Error, Profile, RoomAffiliation,
-    RoomFound, RoomSettings, StatusUpdate, Storage, Trust,
+    AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
+    OwnQuotas, Profile, QuotaKind, RoomAffiliation, RoomFound, RoomSettings, StatusUpdate, Storage,
+    Trust,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -17,6 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::Export;
 use super::output::Output;
+use crate::operations::quotas::is_valid_reference;
 
 const TRUST: &str = "trust";
 const CONTACT_POLICY: &str = "contact-policy";
@@ -24,6 +26,8 @@ const SOURCE: &str = "source";
 const DEVICE_PASSWORDS: &str = "device-passwords";
 const SEARCH_LISTED: &str = "search-listed";
 const PROFILE: &str = "profile";
+const QUOTAS: &str = "quotas";
+const CREDIT: &str = "credit";
 const HATS: &str = "hats";
 
 pub const OF_ACCOUNT: &[&str] = &[
@@ -33,6 +37,8 @@ pub const OF_ACCOUNT: &[&str] = &[
     DEVICE_PASSWORDS,
     SEARCH_LISTED,
     PROFILE,
+    QUOTAS,
+    CREDIT,
 ];
 pub const OF_ROOM: &[&str] = &[HATS];
 
@@ -99,6 +105,12 @@ pub async fn get(
     if name == SEARCH_LISTED {
         return Ok(encode(storage.search_is_listed(id).await? == Some(true)));
     }
+    if name == QUOTAS {
+        return Ok(encode(storage.quota_get(id).await?));
+    }
+    if name == CREDIT {
+        return Ok(encode(storage.quota_credit(id).await?));
+    }
     let Some(record) = storage.account_by_id(id).await? else {
         return Ok(None);
     };
@@ -140,6 +152,8 @@ pub async fn put(
             let profile = profile::cleaned(decode(text)?);
             return assigned_names::store_profile(storage, id, &profile).await;
         }
+        QUOTAS => return put_quotas(storage, id, decode(text)?).await,
+        CREDIT => return put_credit(storage, id, decode(text)?).await,
         HATS => return put_hats(storage, owner.as_str(), id, text).await,
         _ => return Err(INVALID),
     };
@@ -147,6 +161,23 @@ pub async fn put(
         storage.account_update(id, update, &[]).await?;
     }
     Ok(())
+}
+
+async fn put_quotas(storage: &dyn Storage, id: AccountId, own: OwnQuotas) -> Result<(), Error> {
+    storage.quota_set(id, QuotaKind::Upload, own.upload).await?;
+    storage
+        .quota_set(id, QuotaKind::Transfer, own.transfer)
+        .await
+}
+
+async fn put_credit(storage: &dyn Storage, id: AccountId, credit: Credit) -> Result<(), Error> {
+    let entries = &credit.entries;
+    if entries.len() > CREDIT_ENTRIES_MAX as usize
+        || !entries.iter().all(|one| is_valid_reference(&one.reference))
+    {
+        return Err(INVALID);
+    }
+    storage.quota_credit_put(id, &credit).await
 }
 
 async fn put_device_passwords(

@@ -15,11 +15,11 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::automatic;
 use eider_core::automatic::PaceWatch;
 use eider_storage::{Cause, Storage, Timestamp};
+use eider_uploads::store;
 use eider_uploads::store::direct_uploads::Slot;
 use eider_uploads::store::{
     Backend, BlobStore, Bucket, Claim, Files, Folder, Permit, direct_uploads,
 };
-use eider_uploads::{quota, store};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
@@ -152,11 +152,11 @@ impl State {
     ) {
         let Some(store) = files.store() else { return };
         // The health check reports a database that fails.
-        let Ok(quota) = quota::eviction_limit(storage, config).await else {
+        if storage.ping().await.is_err() {
             return;
-        };
+        }
         if let Backend::Bucket(bucket) = store.backend() {
-            let registered = self.register_direct_uploads(storage, bucket, quota).await;
+            let registered = self.register_direct_uploads(storage, bucket, config).await;
             log_result("registering direct uploads", registered.map(|()| 0));
         }
 
@@ -171,7 +171,7 @@ impl State {
         }
         // No slot is deleted without `now`, so more passes would only look up the same ones.
         if now.is_some() || !self.is_settled {
-            let settled = settle_old_slots(storage, store, quota, now).await;
+            let settled = settle_old_slots(storage, store, config, now).await;
             self.is_settled = settled.is_ok();
             log_result("settling old upload slots", settled.map(|()| 0));
         }
@@ -245,12 +245,12 @@ impl State {
         &mut self,
         storage: &dyn Storage,
         bucket: &Bucket,
-        quota: u64,
+        config: &Config,
     ) -> Result<(), Error> {
         let earlier = std::mem::take(&mut self.invalid_arrivals);
         let arrivals = stream::iter(bucket.arrivals().await?);
         let registrations = arrivals.map(|id: String| async move {
-            let slot = direct_uploads::finalize(bucket, storage, &id, quota).await;
+            let slot = direct_uploads::finalize(bucket, storage, &id, config).await;
             (id, slot)
         });
         let mut registrations = std::pin::pin!(registrations.buffer_unordered(ARRIVALS_AT_ONCE));
@@ -313,7 +313,7 @@ fn log_result(what: &str, result: Result<usize, Error>) {
 async fn settle_old_slots(
     storage: &dyn Storage,
     store: &dyn BlobStore,
-    quota: u64,
+    config: &Config,
     now: Option<Timestamp>,
 ) -> Result<(), Error> {
     let time = now.unwrap_or_else(clock::timestamp);
@@ -325,7 +325,7 @@ async fn settle_old_slots(
             .upload_unfinished(before, time, SLOTS_PER_STEP)
             .await?;
         for (id, _) in &slots {
-            if let Err(error) = direct_uploads::finalize(bucket, storage, id, quota).await {
+            if let Err(error) = direct_uploads::finalize(bucket, storage, id, config).await {
                 failed.push(id.clone());
                 result = Err(error.into());
             }
@@ -501,9 +501,11 @@ mod tests {
         left.sort();
         let left: Vec<_> = left.iter().map(|(id, _)| id.as_str()).collect();
         assert_eq!(left, ["aa1", "aa5", "aa6"]);
-        settle_old_slots(s, store, 9, None).await.unwrap();
+        settle_old_slots(s, store, &config, None).await.unwrap();
         assert_eq!(storage.upload_ids("aa").await.unwrap().len(), 4);
-        settle_old_slots(s, store, 9, Some(at(30))).await.unwrap();
+        settle_old_slots(s, store, &config, Some(at(30)))
+            .await
+            .unwrap();
         let mut rows = storage.upload_ids("aa").await.unwrap();
         rows.sort();
         assert_eq!(
@@ -581,7 +583,7 @@ mod tests {
             storage.upload_reserve(&upload, LIMITS).await.unwrap();
         }
         let bucket = bucket_refusing("aa2").await;
-        let settled = settle_old_slots(&*storage, &bucket, 9, Some(now)).await;
+        let settled = settle_old_slots(&*storage, &bucket, &config, Some(now)).await;
         assert!(matches!(settled, Err(Error::Arrival(_))), "{settled:?}");
         let rows = storage.upload_ids("aa").await.unwrap();
         assert_eq!(rows, [("aa2".to_owned(), None)]);

@@ -62,6 +62,8 @@ async fn fill_logins(s: &Arc<dyn Storage>, alice: AccountId) {
     s.idempotency_begin(&attempt, NOW).await.unwrap();
     s.captcha_attempt("a", NOW).await.unwrap();
     s.erasure_add(&["a".to_owned()], true).await.unwrap();
+    let payment = quotas::entry("invoice", 9);
+    s.quota_credit_add(alice, &payment).await.unwrap();
 }
 
 /// Adds rows to most tables, including 30 messages from alice to bob (60 archive rows). Returns alice's id.

@@ -139,6 +139,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
         "internal, for the account that is charged",
     ),
     ("transfer_list", "administrators only"),
+    ("transfer_spent", "administrators only"),
     ("transfer_stale", "maintenance"),
     ("transfer_sweep", "maintenance"),
     ("report_add", "internal, for the reporting account"),
