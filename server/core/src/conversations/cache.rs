@@ -15,7 +15,7 @@ use super::notices::Notices;
 use super::update::{CHATS_MAX, Room};
 
 /// The first byte of the stored form. A list in another format is computed again.
-const FORMAT: u8 = 2;
+const FORMAT: u8 = 3;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 
 /// The state of one conversation.

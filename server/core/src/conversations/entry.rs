@@ -120,7 +120,7 @@ impl Entries<'_> {
         let mut state = self
             .states
             .persistent_parts(&with, bookmark, is_subscribed, self.now);
-        // A remote room has no `room` here. It is in the list only for its invitations and private messages, which must count
+        // A remote room has no `room` here. It is in the list only for messages that look like a contact's, which must count
         // even if the user has left it.
         state.has_left &= room.is_some();
         // Then add the marks whose stanza-ids are not older than the latest message.

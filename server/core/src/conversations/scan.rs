@@ -17,7 +17,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::calls::{CallAnswer, answered_call, proposed_call, superseded_call};
 use eider_xmpp::payload::retraction;
 use eider_xmpp::payload::visible::{announced_file, has_custom_payload, is_retraction, visible};
-use eider_xmpp::stanza::Stanza;
+use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::UNREAD_MAX;
 use super::cache::Summary;
@@ -36,9 +36,14 @@ fn has_content(stanza: &Stanza) -> bool {
     visible(stanza).is_some() || has_custom_payload(stanza)
 }
 
+/// Invitations and private messages are archived under a room's address. Only this mark shows that for a remote room.
+fn is_relayed_by_room(stanza: &Stanza) -> bool {
+    stanza.has("x", ns::MUC_USER) && stanza.message_type() != MessageType::Groupchat
+}
+
 /// Whether a stanza is a message in its own right. Edits, reactions, retractions and the URL of an announced file can have a
 /// body, but are not.
-pub fn is_message(stanza: &Stanza) -> bool {
+fn stands_alone(stanza: &Stanza) -> bool {
     has_content(stanza)
         && !is_retraction(stanza)
         && !stanza.has("replace", ns::CORRECTION)
@@ -46,10 +51,15 @@ pub fn is_message(stanza: &Stanza) -> bool {
         && announced_file(stanza).is_none()
 }
 
+/// Whether a stanza counts as a message in the list.
+pub fn is_message(stanza: &Stanza) -> bool {
+    stands_alone(stanza) && !is_relayed_by_room(stanza)
+}
+
 /// Whether a message that the user has sent counts as a reply, which marks everything before it as read. Any message does, except
 /// an automatic one.
 pub fn is_reply(stanza: &Stanza) -> bool {
-    is_message(stanza) && !stanza.has("automatic", ns::EIDER_CONVERSATIONS)
+    stands_alone(stanza) && !stanza.has("automatic", ns::EIDER_CONVERSATIONS)
 }
 
 /// The id that a displayed marker (XEP-0333) names.
