@@ -63,7 +63,7 @@ pub struct Messages {
     /// List only messages at or before this time
     #[arg(long, value_name = "TIME")]
     end: Option<String>,
-    /// List only messages that contain all of these words
+    /// List only messages that contain all of these words, or words that begin with them; accents are ignored
     #[arg(long, value_name = "WORDS")]
     text: Option<String>,
     /// List only messages of this thread

@@ -13,5 +13,6 @@ pub mod retraction;
 mod selection;
 pub mod stanza_ids;
 pub mod versions;
+pub mod with_files;
 pub mod without_markers;
 pub mod writer;

@@ -220,7 +220,7 @@ pub struct ArchiveFilter {
     pub before: Option<Position>,
     /// `ids`: these positions only.
     pub ids: Option<Vec<Position>>,
-    /// XEP-0431: all these words.
+    /// XEP-0431: all these whole words. A [`Search`](crate::Search) finds more.
     pub text: Option<String>,
 }
 
@@ -280,6 +280,40 @@ pub struct ArchivePage {
     pub is_cut_short: bool,
     /// The number of rows that match the filter on all pages. `None` if it exceeds `count_max` or was not requested.
     pub count: Option<u64>,
+}
+
+/// Selects the rows for [`Archive::archive_words`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WordRange {
+    /// It must have no text.
+    pub filter: ArchiveFilter,
+    pub direction: Direction,
+    /// At least 1.
+    pub rows_max: u32,
+    /// The limit on the size of the words. The row that reaches it is the last.
+    pub bytes_max: u64,
+}
+
+/// The words by which rows are found.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct WordPage {
+    /// Each row with its words, separated by spaces, in the order of the range. A receipt, for example, has none.
+    pub rows: Vec<(Position, String)>,
+    /// The size of all words.
+    pub bytes: u64,
+    /// Whether further rows may follow.
+    pub is_partial: bool,
+}
+
+impl WordPage {
+    /// Adds a row. The page becomes partial when it reaches a limit of its range.
+    pub(crate) fn push(&mut self, range: &WordRange, pos: i64, words: Option<String>) {
+        let words = words.unwrap_or_default();
+        self.bytes += words.len() as u64;
+        self.rows.push((Position(pos), words));
+        self.is_partial =
+            self.rows.len() >= range.rows_max as usize || self.bytes >= range.bytes_max;
+    }
 }
 
 /// The first and the last row of an archive (XEP-0313 §6.1).
@@ -470,6 +504,10 @@ pub trait Archive: Sync {
     ) -> Result<ArchivePage, Error> {
         self.archive_query(owner, filter, page).await
     }
+
+    /// The words of the first archived rows in a range, without their stanzas. A page that spans the main database and an archive
+    /// database can reach twice the limits. If the latter is unavailable, a backward page ends before it.
+    async fn archive_words(&self, owner: AccountId, range: &WordRange) -> Result<WordPage, Error>;
 
     /// For each of these positions, whether the owner has an archived row there.
     async fn archive_exists(

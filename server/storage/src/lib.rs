@@ -60,6 +60,7 @@ mod reports;
 mod rooms;
 mod roster;
 mod schema_version;
+mod search;
 mod sessions;
 mod sql;
 mod sqlite;
@@ -91,7 +92,7 @@ pub use archive::{
     Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, ArchivedRow, Commit,
     CommitError, DEBT_SCAN_ROWS_MAX, DebtCleanup, DebtPage, DebtTotal, DebtTotals, Direction,
     MessageKind, NewMessage, OwnerRow, PageRequest, PosRange, Position, RecentRange, ResendKey,
-    Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark,
+    Retained, RowFlags, SentPage, SentRow, Tombstone, Unknown, Watermark, WordPage, WordRange,
 };
 pub use audit::{Audit, AuditEntry};
 pub use backup_file::{BackupFile, backup_meta, open_uncached};
@@ -154,6 +155,7 @@ pub use roster::{
     Expect, PendingRequest, Roster, RosterChange, RosterItem, RosterSnapshot, SharedContact,
     Subscription,
 };
+pub use search::{Search, SearchPage};
 pub use sessions::{SavedSession, SavedSessions, SessionRecord, TakenSession};
 pub use sqlite::reserve::release_disk_reserve;
 pub use sqlite::salvage::salvage;

@@ -17,7 +17,7 @@ use crate::{AccountFilter, AccountId, Error};
 const CANDIDATES_MAX: u32 = 10_000;
 const WORDS_MAX: usize = 16;
 /// Characters that Unicode does not decompose, with their usual replacements.
-const SPECIAL_LETTERS: [(char, &str); 8] = [
+pub(crate) const SPECIAL_LETTERS: [(char, &str); 8] = [
     ('ß', "ss"),
     ('ı', "i"),
     ('ø', "o"),

@@ -10,6 +10,8 @@ use std::borrow::Cow;
 use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
+use crate::profiles::SPECIAL_LETTERS;
+
 /// The limits on the number and total size of a text's words. PostgreSQL indexes at most 1 MiB. That includes a pseudo-word `:ID`
 /// for each account or room that has the message in its archive, by which a search is limited to one archive.
 const WORDS_MAX: usize = 4000;
@@ -156,6 +158,86 @@ impl SearchTerms {
     }
 }
 
+/// The accents of Latin, Greek and Cyrillic letters, and the vowel signs that writers of Hebrew and Arabic usually leave out.
+fn is_accent(letter: char) -> bool {
+    matches!(letter, '\u{300}'..='\u{36f}' | '\u{591}'..='\u{5c7}' | '\u{64b}'..='\u{65f}' | '\u{670}')
+}
+
+/// The letters of a lower-case word without their accents and strokes. With `spells_out`, `ß`, `æ` and `œ` become two letters.
+fn plain_letters(word: &str, spells_out: bool) -> impl Iterator<Item = char> {
+    let letters = word.nfd().filter(|letter| !is_accent(*letter));
+    letters.flat_map(move |letter| {
+        let special = SPECIAL_LETTERS.iter().find(|(one, _)| *one == letter);
+        match special {
+            Some((_, plain)) if spells_out || plain.len() == 1 => plain.chars().chain(None),
+            // A beginning that ends with a sigma gets the form for the end of a word.
+            _ if letter == 'ς' => "".chars().chain(Some('σ')),
+            _ => "".chars().chain(Some(letter)),
+        }
+    })
+}
+
+/// A term that matches the words that begin with it, whatever their accents.
+struct Beginning {
+    letters: String,
+    /// Whether it was typed in ASCII, perhaps on a keyboard that lacks `ß`, `æ` and `œ`.
+    spells_out: bool,
+}
+
+impl Beginning {
+    fn new(term: &str) -> Beginning {
+        Beginning {
+            letters: plain_letters(term, false).collect(),
+            spells_out: term.is_ascii(),
+        }
+    }
+
+    fn begins(&self, word: &str) -> bool {
+        if word.is_ascii() {
+            return word.starts_with(self.letters.as_str());
+        }
+        let mut letters = plain_letters(word, self.spells_out);
+        self.letters.chars().all(|one| letters.next() == Some(one))
+    }
+}
+
+/// The terms of a search that ignores accents, and finds the beginnings of words. All of them must match.
+pub(crate) struct LooseTerms {
+    beginnings: Vec<Beginning>,
+    parts: Vec<String>,
+    /// The terms as earlier versions would have stored them, if that differs.
+    earlier: Option<SearchTerms>,
+}
+
+impl LooseTerms {
+    /// `None` if the [`SearchTerms`] of the text find the same, because it has no word in a script with spaces.
+    pub(crate) fn new(text: &str) -> Option<LooseTerms> {
+        let mut alternatives = SearchTerms::new(text).into_iter();
+        let current = alternatives.next()?;
+        let all = current.words.iter().map(|word| Beginning::new(word));
+        let beginnings: Vec<Beginning> = all.filter(|one| !one.letters.is_empty()).collect();
+        if beginnings.is_empty() {
+            return None;
+        }
+        Some(LooseTerms {
+            beginnings,
+            parts: current.parts,
+            earlier: alternatives.find(|terms| !terms.is_empty()),
+        })
+    }
+
+    /// Whether the stored words of a text have all terms. No term begins with a colon, so pseudo-words do not matter.
+    pub(crate) fn are_in(&self, joined: &str) -> bool {
+        let has_beginning = |term: &Beginning| joined.split(' ').any(|word| term.begins(word));
+        let has_part = |part: &String| joined.contains(part.as_str());
+        let is_in_earlier_format = |terms: &SearchTerms| {
+            terms.are_in(joined) && (terms.parts.is_empty() || !joined.contains(MARKED))
+        };
+        (self.parts.iter().all(has_part) && self.beginnings.iter().all(has_beginning))
+            || self.earlier.as_ref().is_some_and(is_in_earlier_format)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -195,6 +277,39 @@ mod tests {
         let parts = alternatives.iter().map(|wanted| wanted.parts.join(" "));
         assert_eq!(parts.collect::<Vec<_>>(), ["ข้าว", "ข าว"]);
         assert_eq!(SearchTerms::new("größe हिन्दी").len(), 1);
+    }
+
+    #[test]
+    fn loose_terms_ignore_accents_and_the_ends_of_words() {
+        for (typed, text, is_found) in [
+            ("cafe", "Im Café", true),
+            ("CAFÉ", "the cafeteria", true),
+            ("muller", "Mu\u{308}ller", true),
+            ("birthday cake", "Cakes for birthdays", true),
+            ("birthday cake", "Birthdays", false),
+            ("day", "birthday", false),
+            ("birthdays", "birthday", false),
+            ("strasse", "Straße", true),
+            ("straß", "Straße", true),
+            ("Maße", "Masse", false),
+            ("lodz", "Łódź", true),
+            ("Łódź", "Lodz", true),
+            ("istanbul", "İSTANBUL", true),
+            ("viet", "Việt Nam", true),
+            ("ΟΔΟΣ", "οδός", true),
+            ("елк", "Ёлка", true),
+            ("كتب", "كَتَبَ", true),
+            ("ipho 手机", "我买了iPhone手机", true),
+            ("ipho 电脑", "我买了iPhone手机", false),
+            ("m", "手机", false),
+        ] {
+            let terms = LooseTerms::new(typed).unwrap();
+            assert_eq!(terms.are_in(&joined_words(text)), is_found, "{typed}");
+        }
+        assert!(LooseTerms::new("手机 ?").is_none());
+
+        let decomposed = LooseTerms::new("Vie\u{323}\u{302}t").unwrap();
+        assert!(decomposed.are_in("t vie"), "stored by an earlier version");
     }
 
     #[test]

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use eider_config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id, imported_time};
-use eider_core::messages::{versions, without_markers};
+use eider_core::messages::{versions, with_files, without_markers};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, STANZA_OVERHEAD_BYTES};
 use eider_storage::{
     AccountId, ArchiveDefault, ArchiveFilter, ArchivePage, ArchivePreferences, ArchivedRow,
-    Direction, PageRequest, Position, Storage, Timestamp,
+    Direction, PageRequest, Position, Search, SearchPage, Storage, Timestamp,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -263,17 +263,35 @@ impl Archives {
         let requester = request.session.account.unwrap_or(request.owner);
         let limiter = self.limiter(requester, request.config.archive.queries_per_account);
         let _turn = limiter.acquire().await;
-        let found = if let Some(ids) = &query.changes_of {
-            versions::changes_of(&*self.storage, request.owner, &filter, page, ids).await
-        } else if query.omits_markers {
-            without_markers::query(&*self.storage, request.owner, &filter, page).await
-        } else {
-            self.storage
-                .archive_query(request.owner, &filter, &page)
-                .await
-        };
+        let found = self.read(request.owner, &query, &filter, page).await;
         let found = found.map_err(|error| storage_error(&error))?;
-        Ok(Some(self.send(request, &query, &page, found, deleted)))
+
+        let whole_words = whole_words_beyond(&found, page.direction)
+            .map(|last| mam::whole_words(self.ids.encode(request.owner, last.0)));
+        let fin = self.send(request, &query, &page, found.page, deleted);
+        Ok(Some(fin.with_children(whole_words)))
+    }
+
+    async fn read(
+        &self,
+        owner: AccountId,
+        query: &Query,
+        filter: &ArchiveFilter,
+        page: PageRequest,
+    ) -> Result<SearchPage, eider_storage::Error> {
+        let storage = &*self.storage;
+        let found = if let Some(ids) = &query.changes_of {
+            versions::changes_of(storage, owner, filter, page, ids).await
+        } else if query.is_only_files {
+            with_files::query(storage, owner, filter, page).await
+        } else if query.text.is_some() {
+            return Search::new(storage, owner, filter).page(page).await;
+        } else if query.omits_markers {
+            without_markers::query(storage, owner, filter, page).await
+        } else {
+            storage.archive_query(owner, filter, &page).await
+        };
+        found.map(SearchPage::from)
     }
 
     /// Converts the query to a storage filter and page. Ids that are not in the archive are refused (§4.1.3, §4.3.2).
@@ -551,6 +569,18 @@ fn rows_that_fit(rows: &[ArchivedRow], backwards: bool, max_bytes: usize) -> &[A
     }
 }
 
+/// The row at which a client continues a search, unless the size limit ends the page before it.
+fn whole_words_beyond(found: &SearchPage, direction: Direction) -> Option<Position> {
+    let last = found.whole_words_beyond?;
+    let backwards = direction == Direction::Backward;
+    let sent = rows_that_fit(&found.page.rows, backwards, MAX_PAGE_BYTES);
+    let is_beyond = |row: &ArchivedRow| match direction {
+        Direction::Forward => row.pos > last,
+        Direction::Backward => row.pos < last,
+    };
+    (sent.len() == found.page.rows.len() || sent.iter().any(is_beyond)).then_some(last)
+}
+
 #[cfg(test)]
 mod tests {
     use eider_storage::{MessageKind, RowFlags};
@@ -579,6 +609,23 @@ mod tests {
         assert_eq!(positions(rows_that_fit(&rows, true, two)), [2, 3]);
         assert_eq!(positions(rows_that_fit(&rows, true, 10)), [3]);
         assert!(rows_that_fit(&[], false, 10).is_empty());
+    }
+
+    #[test]
+    fn a_search_does_not_continue_beyond_results_that_were_not_sent() {
+        let beyond = |sizes: &[usize], last| {
+            let found = SearchPage {
+                page: ArchivePage {
+                    rows: rows(sizes),
+                    ..ArchivePage::default()
+                },
+                whole_words_beyond: Some(Position(last)),
+            };
+            whole_words_beyond(&found, Direction::Backward).map(|pos| pos.0)
+        };
+        assert_eq!(beyond(&[10, 10, 10], 1), Some(1));
+        assert_eq!(beyond(&[MAX_PAGE_BYTES, 10, 10], 1), None);
+        assert_eq!(beyond(&[MAX_PAGE_BYTES, 10, 10], 3), Some(3));
     }
 
     #[test]

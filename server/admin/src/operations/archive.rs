@@ -2,7 +2,7 @@
 
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id};
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp,
+    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Search, Timestamp,
 };
 use eider_xep::archive::has_fulltext;
 use eider_xmpp::stanza::Stanza;
@@ -52,7 +52,7 @@ inputs! {
         pub start: Option<String>,
         /// Only messages at or before this time.
         pub end: Option<String>,
-        /// Only messages that contain all of these words.
+        /// Only messages that contain all of these words, or words that begin with them. Accents are ignored.
         pub text: Option<String>,
         /// Only messages whose `<thread/>` has this id.
         pub thread: Option<String>,
@@ -130,10 +130,8 @@ impl Operation for ArchiveMessages {
             bytes_max: BYTES_MAX,
             count_max: 0,
         };
-        let mut found = context
-            .storage()
-            .archive_query(owner, &filter, &page)
-            .await?;
+        let search = Search::new(context.storage(), owner, &filter);
+        let mut found = search.page(page).await?.page;
         // A page's rows are in ascending order, whatever its direction.
         if is_backward {
             found.rows.reverse();

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::accounts::delete_rows;
-use super::archive_databases::reads::{Keys, Page, Peers, Source};
+use super::archive_databases::reads::{Keys, Page, Peers, Source, Words};
 use super::archive_databases::retention::record_deletion;
 use super::archive_scan::Scan;
 use super::pool::PooledConnection;
@@ -28,7 +28,7 @@ use crate::{
     AccountId, Archive, ArchiveDatabases, ArchiveFilter, ArchiveMetadata, ArchivePage,
     ArchiveRetention, Cause, Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Direction,
     Error, PageRequest, PosRange, Position, RecentRange, ResendKey, Retained, RowFlags, SentPage,
-    SentRow, Timestamp, Unknown, Watermark,
+    SentRow, Timestamp, Unknown, Watermark, WordPage, WordRange,
 };
 
 /// The newest position that the owner `$1` was ever assigned. If that row is deleted, `pos_floor` (the newest position that
@@ -142,6 +142,11 @@ impl Archive for Postgres {
         request: &PageRequest,
     ) -> Result<ArchivePage, Error> {
         self.read_archive(owner, &Page { filter, request }, Source::Available)
+            .await
+    }
+
+    async fn archive_words(&self, owner: AccountId, range: &WordRange) -> Result<WordPage, Error> {
+        self.read_archive(owner, &Words { range }, Source::Replica)
             .await
     }
 

@@ -23,7 +23,8 @@ use crate::codec::{decode_kind, decode_watermark};
 use crate::packing::stanza_of;
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal,
-    DebtTotals, Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
+    DebtTotals, Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark, WordPage,
+    WordRange,
 };
 
 const COLUMNS: &str = "pos, at, flags, kind, peer, peer_resource, stanza, unpacked_size";
@@ -288,6 +289,43 @@ pub(super) async fn read_page(
         count: None,
     };
     Ok((page, holds))
+}
+
+/// Reads the words of a range from one database.
+pub(super) async fn words(
+    reader: &mut dyn ArchiveReader,
+    owner: AccountId,
+    range: &WordRange,
+    steps: &ClockSteps,
+) -> Result<WordPage, Error> {
+    let limit = i64::from(range.rows_max);
+    let mut scan = Scan::new(owner, &range.filter, range.direction, limit);
+    (scan.low, scan.high) = bounds(reader, &scan, steps).await?;
+    reader.words(&scan, range).await
+}
+
+/// Reads the words of compact rows and of shared messages.
+pub(super) async fn read_words(
+    pooled: &mut PooledConnection,
+    scan: &Scan<'_>,
+    range: &WordRange,
+) -> Result<WordPage, Error> {
+    let order = order(range.direction);
+    let bytes_max = i64::try_from(range.bytes_max).unwrap_or(i64::MAX);
+    // `OFFSET 0` keeps the planner from repeating the lookup of a shared message's words for each use.
+    let select = format!(
+        "SELECT pos, content FROM (SELECT *, sum(octet_length(content))
+         OVER (ORDER BY pos {order} ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS earlier_bytes FROM (SELECT pos,
+         CASE WHEN message IS NULL THEN words ELSE (SELECT content FROM message_text t WHERE t.message = a.message) END AS content
+         FROM scanned a OFFSET 0) s) w WHERE coalesce(earlier_bytes, 0) < $14 ORDER BY pos {order}"
+    );
+    let rows = pooled.all(scan.statement(&select).bind(bytes_max)).await?;
+
+    let mut page = WordPage::default();
+    for row in &rows {
+        page.push(range, get(row, 0)?, get(row, 1)?);
+    }
+    Ok(page)
 }
 
 /// Reads the owner's watermark. A commit can also advance it through the `flags` of a new row, which saves a write, so the newest

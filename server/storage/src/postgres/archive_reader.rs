@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use super::archive_scan::Scan;
 use super::pool::PooledConnection;
 use super::{archive_query, get};
-use crate::{AccountId, ArchivePage, Error, PageRequest, Position, Timestamp};
+use crate::{AccountId, ArchivePage, Error, PageRequest, Position, Timestamp, WordPage, WordRange};
 
 #[async_trait]
 pub(super) trait ArchiveReader: Send {
@@ -17,6 +17,9 @@ pub(super) trait ArchiveReader: Send {
 
     /// The rows' positions and times, in the order of the scan. Its filter must have no text.
     async fn keys(&mut self, scan: &Scan<'_>) -> Result<Vec<(Position, Timestamp)>, Error>;
+
+    /// The words of the scan's rows, within the limits of `range`. Its filter must have no text.
+    async fn words(&mut self, scan: &Scan<'_>, range: &WordRange) -> Result<WordPage, Error>;
 
     /// Counts the matching rows, up to the scan's limit.
     async fn count(&mut self, scan: &Scan<'_>) -> Result<u64, Error>;
@@ -49,6 +52,10 @@ impl ArchiveReader for PooledConnection {
 
     async fn keys(&mut self, scan: &Scan<'_>) -> Result<Vec<(Position, Timestamp)>, Error> {
         scan.keys(self).await
+    }
+
+    async fn words(&mut self, scan: &Scan<'_>, range: &WordRange) -> Result<WordPage, Error> {
+        archive_query::read_words(self, scan, range).await
     }
 
     async fn count(&mut self, scan: &Scan<'_>) -> Result<u64, Error> {

@@ -21,7 +21,8 @@ use crate::packing::stanza_of;
 use crate::{
     AccountId, Archive, ArchiveFilter, ArchiveMetadata, ArchivePage, ArchiveRetention, Cause,
     Commit, CommitError, DebtCleanup, DebtPage, DebtTotals, Error, PageRequest, Position,
-    RecentRange, ResendKey, Retained, SentPage, SentRow, Timestamp, Unknown, Watermark,
+    RecentRange, ResendKey, Retained, SentPage, SentRow, Timestamp, Unknown, Watermark, WordPage,
+    WordRange,
 };
 
 /// The number of accounts scanned in one step of deleting acknowledged rows.
@@ -117,6 +118,12 @@ impl Archive for Sqlite {
     ) -> Result<ArchivePage, Error> {
         let (filter, page) = (filter.clone(), *page);
         self.read_page(move |connection| archive_query::page(connection, owner, &filter, &page))
+            .await
+    }
+
+    async fn archive_words(&self, owner: AccountId, range: &WordRange) -> Result<WordPage, Error> {
+        let range = range.clone();
+        self.read_page(move |connection| archive_query::words(connection, owner, &range))
             .await
     }
 

@@ -14,7 +14,7 @@ use crate::packing::stanza_of;
 use crate::words::{MARKED, SearchTerms};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotals,
-    Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
+    Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark, WordPage, WordRange,
 };
 
 /// The columns that `archived_row` reads. `unpacked_size` is set if the stanza is stored compressed.
@@ -114,6 +114,22 @@ const FIXED_PARAMETERS: usize = 5;
 fn placeholder(values: &mut Vec<Value>, value: Value) -> String {
     values.push(value);
     format!("?{}", FIXED_PARAMETERS + values.len())
+}
+
+/// The fixed parameters, followed by the values of the conditions.
+fn parameter_values(
+    owner: AccountId,
+    (low, high): (i64, i64),
+    (first, last): (i64, i64),
+    values: &[Value],
+) -> Vec<Value> {
+    let mut parameters = Vec::from([owner.0, low, high].map(Value::Integer));
+    // A statement takes parameters up to the highest number in it, which is ?3 if there are no conditions.
+    if !values.is_empty() {
+        parameters.extend([first, last].map(Value::Integer));
+        parameters.extend_from_slice(values);
+    }
+    parameters
 }
 
 /// The SQL for a filter's conditions other than its position bounds, and their values.
@@ -233,14 +249,8 @@ pub(super) fn page(
         "FROM archive a LEFT JOIN message m ON m.id = a.message
          WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions}"
     );
-    let bind = |(low, high): (i64, i64), (first, last): (i64, i64)| {
-        let mut parameters = Vec::from([owner.0, low, high].map(Value::Integer));
-        // A statement takes parameters up to the highest number in it, which is ?3 if there are no conditions.
-        if !values.is_empty() {
-            parameters.extend([first, last].map(Value::Integer));
-            parameters.extend_from_slice(&values);
-        }
-        params_from_iter(parameters)
+    let bind = |positions: (i64, i64), messages: (i64, i64)| {
+        params_from_iter(parameter_values(owner, positions, messages, &values))
     };
     let anchor = request.anchor.map(|pos| pos.0);
     let (range, order) = match request.direction {
@@ -289,6 +299,42 @@ pub(super) fn page(
         is_cut_short: false,
         count,
     })
+}
+
+/// Reads the words of compact rows and of shared messages.
+pub(super) fn words(
+    connection: &Connection,
+    owner: AccountId,
+    range: &WordRange,
+) -> Result<WordPage, Error> {
+    let positions = bounds(connection, owner, &range.filter)?;
+    let (conditions, values) = conditions(owner, &range.filter, false);
+    let order = match range.direction {
+        Direction::Forward => "ASC",
+        Direction::Backward => "DESC",
+    };
+    // The planner prefers the primary key, and would then pass any number of rows of other conversations.
+    let index = match range.filter.with {
+        Some(_) => "INDEXED BY archive_peer",
+        None => "",
+    };
+    let sql = format!(
+        "SELECT a.pos, coalesce(a.words, t.content) FROM archive a {index} LEFT JOIN message_text t ON t.message = a.message
+         WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions} ORDER BY a.pos {order}"
+    );
+    let mut statement = connection.prepare_cached(&sql).map_err(error)?;
+    let parameters = params_from_iter(parameter_values(owner, positions, ALL_MESSAGES, &values));
+    let mut cursor = statement.query(parameters).map_err(error)?;
+
+    let mut page = WordPage::default();
+    while !page.is_partial
+        && let Some(row) = cursor.next().map_err(error)?
+    {
+        let pos: i64 = row.get(0).map_err(error)?;
+        let words: Option<String> = row.get(1).map_err(error)?;
+        page.push(range, pos, words);
+    }
+    Ok(page)
 }
 
 /// Reads the owner's watermark (`acked_up_to`), and the acknowledged ranges above that (`acked_above`).

@@ -15,6 +15,7 @@ pub mod hooks;
 pub mod idempotency;
 pub mod imports;
 pub mod invitations;
+pub mod loose_search;
 pub mod maintenance;
 pub mod metric_history;
 mod nobodys;
@@ -214,6 +215,8 @@ macro_rules! conformance {
             archive::unknown_owners_are_left_out, archive::sent_rows, archive::concurrent_commits,
             archive::metadata_and_existence, search::hostile_text, search::peers_are_listed_once_with_their_newest_row,
             recent::recent_stanzas_cover_both_periods, recent::incomplete_recent_stanzas_are_left_out,
+            loose_search::beginnings_are_found_in_both_row_formats, loose_search::whole_words_are_found_beyond_the_limit,
+            loose_search::pages_of_words_are_limited,
             compact::searches_find_compact_rows, compact::compact_rows_count_with_their_unpacked_size,
             debts::debts_follow_the_watermark, debts::rows_bring_the_watermark_along, debts::a_row_without_a_watermark_keeps_the_earlier_one, debts::unarchived_debts, debts::watermark_never_falls,
             debts::messages_go_with_their_last_owner, debts::limits, debts::debts_among_sent_rows,

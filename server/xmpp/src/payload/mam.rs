@@ -14,6 +14,10 @@ pub const FULLTEXT: &str = "{urn:xmpp:fulltext:0}fulltext";
 const OMIT_MARKERS: &str = "{urn:eider:mam:0}omit-markers";
 /// Eider's own field, which selects the changes of some messages.
 const CHANGES_OF: &str = "{urn:eider:mam:0}changes-of";
+/// Eider's own field, which selects the messages with files.
+const ONLY_FILES: &str = "{urn:eider:mam:0}only-files";
+/// The namespace of Eider's additions.
+const EIDER_MAM: &str = "urn:eider:mam:0";
 
 /// The most ids that one query may name.
 pub const MAX_IDS: usize = 256;
@@ -45,6 +49,8 @@ pub struct Query {
     pub text: Option<String>,
     /// Whether messages that are only a read marker or a receipt are left out.
     pub omits_markers: bool,
+    /// Whether only the messages that may have a file are wanted, and retractions.
+    pub is_only_files: bool,
     /// Only the corrections, retractions and reactions that name one of these ids.
     pub changes_of: Option<Vec<String>>,
     /// §4.3.4: the page is sent newest first.
@@ -126,12 +132,8 @@ impl Query {
                 }
                 self.changes_of = Some(values.to_vec());
             }
-            OMIT_MARKERS => {
-                self.omits_markers = match single(values, "omit-markers")? {
-                    Some(text) => boolean::parse(text).ok_or(Error::Value("omit-markers"))?,
-                    None => false,
-                };
-            }
+            OMIT_MARKERS => self.omits_markers = flag(values, "omit-markers")?,
+            ONLY_FILES => self.is_only_files = flag(values, "only-files")?,
             other => return Err(Error::UnknownField(other.to_owned())),
         }
         Ok(())
@@ -144,6 +146,13 @@ fn single<'a>(values: &'a [String], field: &'static str) -> Result<Option<&'a st
         [] => Ok(None),
         [value] => Ok(Some(value.as_str()).filter(|value| !value.is_empty())),
         _ => Err(Error::Value(field)),
+    }
+}
+
+fn flag(values: &[String], field: &'static str) -> Result<bool, Error> {
+    match single(values, field)? {
+        Some(text) => boolean::parse(text).ok_or(Error::Value(field)),
+        None => Ok(false),
     }
 }
 
@@ -174,6 +183,7 @@ pub fn query_form(fulltext: bool) -> Element {
         .with_child(field("ids", "list-multi").with_child(open.clone()))
         .with_child(field(CHANGES_OF, "list-multi").with_child(open))
         .with_child(field(OMIT_MARKERS, "boolean"))
+        .with_child(field(ONLY_FILES, "boolean"))
         .with_children(fulltext.then(|| field(FULLTEXT, "text-single")));
     Element::new("query", ns::MAM).with_child(form)
 }
@@ -187,6 +197,11 @@ pub fn fin(complete: bool, set: Element) -> Element {
         fin
     };
     fin.with_child(set)
+}
+
+/// A child of `<fin/>`: beyond the message with this id, the search has found only whole words with their accents.
+pub fn whole_words(beyond: String) -> Element {
+    Element::new("whole-words", EIDER_MAM).with_attr("beyond", beyond)
 }
 
 /// §5: `<metadata/>`. `ends` has the id and time (in microseconds) of the first and last message, unless the archive is empty.

@@ -5,8 +5,8 @@
 //! database can also hold earlier rows that retention has deleted, and copies of later rows that are still in the main database.
 //! Every read of it is therefore restricted to that range.
 //!
-//! `read_archive` reads the recent rows and the placement first, and the moved rows only if the answer needs them. `Page`, `Keys`
-//! and `Peers` are the queries that it can run. A `PooledConnection` is a connection that is borrowed from a pool.
+//! `read_archive` reads the recent rows and the placement first, and the moved rows only if the answer needs them. `Page`,
+//! `Keys`, `Words` and `Peers` are the queries that it can run. A `PooledConnection` is borrowed from a pool.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,7 @@ use crate::postgres::pool::PooledConnection;
 use crate::postgres::{Postgres, archive_query};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, Direction, Error, PageRequest, Position, Timestamp,
+    WordPage, WordRange,
 };
 
 /// A query that can run on either database, and can join the two results.
@@ -364,6 +365,55 @@ impl Read for Keys<'_> {
             Direction::Backward => [recent, moved],
         };
         parts.into_iter().flatten().take(self.limit).collect()
+    }
+}
+
+pub(in crate::postgres) struct Words<'a> {
+    pub range: &'a WordRange,
+}
+
+#[async_trait]
+impl Read for Words<'_> {
+    type Output = WordPage;
+
+    async fn run(
+        &self,
+        reader: &mut dyn ArchiveReader,
+        owner: AccountId,
+        moved: Option<&Placement>,
+    ) -> Result<WordPage, Error> {
+        if let Some(placement) = moved {
+            let range = WordRange {
+                filter: placement.restrict(&self.range.filter),
+                ..*self.range
+            };
+            return archive_query::words(reader, owner, &range, &placement.clock_steps).await;
+        }
+        let steps = archive_query::clock_steps_for(reader.pooled(), &self.range.filter).await?;
+        archive_query::words(reader, owner, self.range, &steps).await
+    }
+
+    fn needs_moved(&self, recent: &WordPage, placement: &Placement) -> bool {
+        (self.range.direction == Direction::Forward || !recent.is_partial)
+            && reaches_moved(&self.range.filter, placement)
+    }
+
+    fn join(&self, moved: WordPage, recent: WordPage) -> WordPage {
+        let (mut page, rest) = match self.range.direction {
+            Direction::Forward => (moved, recent),
+            Direction::Backward => (recent, moved),
+        };
+        if !page.is_partial {
+            page.rows.extend(rest.rows);
+            page.bytes += rest.bytes;
+            page.is_partial = rest.is_partial;
+        }
+        page
+    }
+
+    fn mark_incomplete(&self, recent: &mut WordPage) -> bool {
+        recent.is_partial = true;
+        self.range.direction == Direction::Backward && !recent.rows.is_empty()
     }
 }
 

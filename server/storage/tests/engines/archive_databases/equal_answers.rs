@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use eider_storage::{ArchiveFilter, Commit, Direction, PageRequest, Position, Timestamp};
+use eider_storage::{ArchiveFilter, Commit, Direction, PageRequest, Position, Search, Timestamp};
 
 use super::GRACE;
 use super::restores::{Random, env_number};
@@ -73,7 +73,8 @@ impl Query {
             .archive_peers(owner, &self.peers_after, 3)
             .await
             .unwrap();
-        (page, peers)
+        let search = Search::new(&**storage, owner, &self.filter);
+        (page, peers, search.page(self.request).await.unwrap())
     }
 }
 

@@ -18,7 +18,7 @@ use eider_storage::{
     BlockList, Cause, DebtTotals, Direction, Expect, LastActivity, LoginRecord, PageRequest,
     PendingRequest, PosRange, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode,
     PubsubRelation, PubsubRetention, ResendKey, Reserved, RosterItem, RosterSnapshot, SavedSession,
-    SentRow, Upload, UploadLimits, VCard, Watermark,
+    SentRow, Upload, UploadLimits, VCard, Watermark, WordRange,
 };
 
 use super::nobodys::EXEMPT_CALLS;
@@ -462,6 +462,14 @@ async fn archive_reads(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cove
             page.rows.is_empty() && page.count == Some(0),
         );
     }
+    let range = WordRange {
+        filter: ArchiveFilter::default(),
+        direction: Direction::Backward,
+        rows_max: 9,
+        bytes_max: 9_999,
+    };
+    let words = s.archive_words(eve, &range).await.unwrap();
+    coverage.check("archive_words", words.rows.is_empty());
     let debts = s.archive_debts(eve, Position(0), 9, 9_999).await.unwrap();
     coverage.check("archive_debts", debts.rows.is_empty());
     let total = s.archive_debt_total(eve, 99).await.unwrap();

@@ -18,6 +18,7 @@ use crate::postgres::{get, scalar};
 use crate::words::SearchTerms;
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, Direction, Error, PageRequest, Position, Timestamp,
+    WordPage, WordRange,
 };
 
 /// The limits of what one statement returns. Its last block may exceed the bytes.
@@ -282,6 +283,19 @@ impl ArchiveReader for Blocks {
         };
         self.visit(scan, &mut collect).await?;
         Ok(keys)
+    }
+
+    async fn words(&mut self, scan: &Scan<'_>, range: &WordRange) -> Result<WordPage, Error> {
+        let mut page = WordPage::default();
+        let mut collect = |entry: Entry<'_>| {
+            page.push(range, entry.pos, entry.words.map(str::to_owned));
+            if page.is_partial {
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        };
+        self.visit(scan, &mut collect).await?;
+        Ok(page)
     }
 
     async fn count(&mut self, scan: &Scan<'_>) -> Result<u64, Error> {
