@@ -267,6 +267,22 @@ test("a message whose copy was dropped is listed once the totals reveal it", asy
   assert.equal(chat.unread.get(), 2);
 });
 
+test("the first unread message is found beyond the server's count", async (t) => {
+  const { clock, server, connect } = start(t, 0);
+  server.write(BERT, "anna", body("mine"));
+  const ids = Array.from({ length: 300 }, (_, n) => server.write(BERT, "bert", body(n)));
+  const chat = connect();
+  const firstUnread = async () => (await clock.wait(chat.conversation(BERT).firstUnread()))?.text;
+  const read = (id) =>
+    server.write(BERT, "anna", `<displayed xmlns='urn:xmpp:chat-markers:0' id='${id}'/>`);
+  assert.equal(await firstUnread(), "0");
+  read(ids[19]);
+  assert.equal(await firstUnread(), "20");
+  read(ids[299]);
+  assert.equal(await firstUnread(), undefined);
+  await clock.wait(chat.close());
+});
+
 test("the last list shows offline, until a logout", async (t) => {
   const { clock, server, connect } = start(t, 0);
   const keys = new Set();

@@ -180,6 +180,38 @@ describe("the API", { concurrency: 3 }, () => {
     await equals(() => seen.slice(-2), [true, false]);
   });
 
+  test("a second device has a timed mute, the choice of mentions, a mention and a reaction", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = await anna.chat.groups.create({ name: "Class", members: [bert.address] });
+    await bert.chat.groups.join(group);
+    const his = await bert.say(group, "I have passed");
+    const mutedUntil = Date.now() + 3_600_000;
+    await bert.with(group).setFlags({ mutedUntil, mentionsOnly: true });
+    await anna.say(group, "Well done", { replyTo: await anna.sees(group, his.text) });
+    await anna.say(group, "Who else?");
+    await anna.with(group).setReactions(await anna.sees(group, his.text), ["🎉"]);
+
+    const laptop = await deviceOf(t, bert);
+    const expected = { muted: true, mutedUntil, mentionsOnly: true, mentioned: true, unread: 2 };
+    const shown = (device) =>
+      Object.fromEntries(Object.keys(expected).map((key) => [key, device.summary(group)[key]]));
+    for (const device of [bert, laptop]) {
+      await equals(() => shown(device), expected);
+      await equals(() => device.summary(group).reaction.emojis, ["🎉"]);
+    }
+    assert.equal(anna.summary(group).reaction, undefined);
+
+    laptop.with(group).markRead(await laptop.sees(group, "Well done"));
+    await laptop.with(group).setFlags({ muted: false, mentionsOnly: false });
+    await equals(() => shown(bert), {
+      muted: false,
+      mutedUntil: undefined,
+      mentionsOnly: false,
+      mentioned: false,
+      unread: 1,
+    });
+  });
+
   test("the total of unread messages leaves out muted conversations", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     await Promise.all([bert.say(anna, "1"), bert.say(anna, "2"), carla.say(anna, "3")]);

@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Group } from "../../web/client/src/groups/group.js";
+import { findReaction } from "../../web/client/src/list/reactions.js";
 import { Signal } from "../../web/client/src/live.js";
 import { Archive } from "../../web/client/src/messages/archive.js";
 import { fold } from "../../web/client/src/messages/fold.js";
 import { Folder } from "../../web/client/src/messages/folder.js";
+import { mentionsUser } from "../../web/client/src/messages/mentions.js";
 import { readRecord, unwrap } from "../../web/client/src/messages/record.js";
 import { checkOptions } from "../../web/client/src/options.js";
 import { answerTo, capabilities } from "../../web/client/src/protocol/discovery.js";
@@ -54,6 +56,44 @@ test("copies are shown once, but a contact cannot hide a message by reusing its 
     "his",
     "hers",
   ]);
+});
+
+test("a reference, a reply and the nickname as a word mention the user", () => {
+  const isMention = (content, nickname = "Anna") =>
+    mentionsUser(folded(occupant("Bert", "b", 1, content))[0], account, {
+      address: ROOM,
+      nickname,
+    });
+  const reference = (uri) =>
+    `${body("You!")}<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:${uri}' begin='0' end='3'/>`;
+  const reply = (to) =>
+    `${body("Yes")}<reply xmlns='urn:xmpp:reply:0' id='s0' to='${ROOM}/${to}'/>`;
+  for (const content of [
+    reference(account),
+    reference(`${ROOM}/Anna`),
+    reply("Anna"),
+    body("Hannah and @anna, look"),
+  ])
+    assert(isMention(content), content);
+  for (const content of [
+    reference("carla@example.org"),
+    reply("Carla"),
+    body("Hannah"),
+    body("Annaé"),
+    body("anna2"),
+  ])
+    assert(!isMention(content), content);
+  assert(isMention(body("请问小明在吗"), "小明"));
+  assert(isMention(body("请问Anna在吗")));
+});
+
+test("a summary has the newest reaction to the user's message, until it is withdrawn or a message follows", () => {
+  const emojis = (...stanzas) => findReaction(records(stanzas), folded(...stanzas))?.emojis;
+  const start = [anna(1, body("hers")), bert(2, body("his")), bert(3, react(1, "👍"))];
+  assert.deepEqual(emojis(...start), ["👍"]);
+  assert.deepEqual(emojis(...start, bert(4, react(2, "🎉")), anna(5, react(1, "😮"))), ["👍"]);
+  assert.equal(emojis(...start, bert(4, react(1))), undefined);
+  assert.equal(emojis(...start, bert(4, body("later"))), undefined);
 });
 
 test("messages that share a plain id stay apart", () => {

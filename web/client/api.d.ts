@@ -130,7 +130,12 @@ export interface Chat {
 
 export interface Flags {
     pinned: boolean;
+    /** No notifications except calls, not even for a mention. */
     muted: boolean;
+    /** When the mute ends, in milliseconds since 1970. In `setFlags`, it implies `muted`. */
+    mutedUntil?: number;
+    /** Whether a group notifies only of mentions. That is the default in a public group without a subscription. */
+    mentionsOnly?: boolean;
     /** The next message ends this. */
     archived: boolean;
     markedUnread: boolean;
@@ -148,8 +153,21 @@ export interface ConversationSummary extends Flags {
     mayRejoin?: boolean;
     /** At most 100. */
     unread: number;
+    /** Whether an unread message mentions the user. In an encrypted group, only the latest one counts. */
+    mentioned?: boolean;
+    /** Somebody's reaction to one of the user's messages, until the next message. */
+    reaction?: ReactionNotice;
     /** A preview, without reactions and read state. In a group, it names others only by `nickname`. */
     latest?: Message;
+}
+
+/** It has `nickname` in a group, and otherwise `sender`. */
+export interface ReactionNotice {
+    /** Another reaction has another id. */
+    id: string;
+    sender?: string;
+    nickname?: string;
+    emojis: readonly string[];
 }
 
 export interface Content {
@@ -250,6 +268,10 @@ export interface Conversation {
      * they count as read, but their senders are not told.
      */
     markRead(message: Message, options?: { includesUnreadable?: boolean }): void;
+    /** Searches the newest 1,000 rows of the archive for the oldest unread message. Below 100, `unread` tells that for less. */
+    firstUnread(): Promise<Message | undefined>;
+    /** Whether somebody else's message in a group refers to the user, answers her, or has her nickname in its text. */
+    mentionsUser(message: Message): boolean;
     setFlags(flags: Partial<Flags>): Promise<void>;
     /** Hides the history from this user, permanently. */
     delete(): Promise<void>;
@@ -309,6 +331,8 @@ export interface Message {
     /** `key` and `file` are missing if the original is not loaded. `text` is then the sender's quotation, if any. */
     replyTo?: {
         id: string;
+        /** The original's author, as the sender has stated it: an address, or a group's address with a nickname. */
+        author?: string;
         key?: string;
         text: string;
         file?: Message['file'];

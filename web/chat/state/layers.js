@@ -55,7 +55,8 @@ export class Layers {
         this.#scheduleUpdate();
 
         if (isBack)
-            for (const layer of this.#layersWithEntries().slice(depth).reverse()) this.#close(layer);
+            for (const layer of this.#layersWithEntries().slice(depth).reverse())
+                this.#close(layer);
         return !isExpected && !isBack;
     }
 

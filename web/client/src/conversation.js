@@ -4,10 +4,11 @@ import { ChatError, invalid, logUnexpected } from './errors.js';
 import { changeFlags } from './list/flags.js';
 import { derive } from './live.js';
 import { infoOf } from './messages/files.js';
-import { keepMentions } from './messages/mentions.js';
+import { keepMentions, mentionsUser } from './messages/mentions.js';
 import { readUpTo } from './messages/readable.js';
 import { Timeline } from './messages/timeline.js';
 import { Typing } from './messages/typing.js';
+import { firstUnread } from './messages/unread.js';
 import { checkAttachment } from './outbox/attachment.js';
 import { serial } from './tasks.js';
 
@@ -25,6 +26,7 @@ function withText(message, text) {
     const { file, replyTo, elements, isForwarded } = message;
     const reply = replyTo && {
         id: replyTo.id,
+        to: replyTo.author,
         text: quote(replyTo),
         isEncrypted: replyTo.isEncrypted,
     };
@@ -220,8 +222,20 @@ export class Conversation {
             .finally(() => (this.#isEndingMark = false));
     }
 
+    firstUnread() {
+        return firstUnread(this.#parts, this.address);
+    }
+
+    /** @param {api.Message} message */
+    mentionsUser(message) {
+        const { session, groups } = this.#parts;
+        return mentionsUser(message, session.account, groups.find(this.address));
+    }
+
     /** @param {Partial<api.Flags>} flags */
     async setFlags(flags) {
+        if (flags.mutedUntil !== undefined && !new Date(flags.mutedUntil).toJSON())
+            throw invalid('mutedUntil must be a time in milliseconds since 1970.');
         await changeFlags(this.#parts, this.address, { ...flags, deleted: undefined });
     }
 

@@ -1,5 +1,6 @@
 // Refreshes cached conversations after events, and updates group membership from them.
 
+import { OWN } from '../messages/record.js';
 import { resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { Job } from '../tasks.js';
@@ -7,7 +8,7 @@ import { Job } from '../tasks.js';
 /** @import { Parts } from '../chat.js' */
 
 /** The server can end a mute a little later than this device expects. */
-const MUTE_CHECK_MS = { least: 5000, most: 3_600_000 };
+export const MUTE_CHECK_MS = { least: 5000, most: 3_600_000 };
 
 /** @param {Parts} parts */
 export function followChanges(parts) {
@@ -56,7 +57,8 @@ export function followChanges(parts) {
 
 /** @param {Parts} parts @param {import('../messages/feed.js').Arrival & {isArchived: boolean}} arrival */
 function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isArchived }) {
-    if ((record.kind !== 'message' && record.kind !== 'retraction') || record.isStep) return;
+    if (!['message', 'retraction', 'reactions'].includes(record.kind) || record.isStep) return;
+    if (record.kind === 'reactions' && record.author === OWN) return;
     const address = record.conversation;
     if (!isArchived || resourceOf(address)) return unlisted.add(record);
 
@@ -66,7 +68,7 @@ function receive({ groups, entries, unlisted }, { record, stanza, isDelayed, isA
         if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
             entries.refresh(address);
         unlisted.add(record);
-    } else if (record.target || (record.kind === 'message' && record.content.sources)) {
+    } else if (record.kind !== 'message' || record.target || record.content.sources) {
         entries.refresh(address);
     } else {
         // The outbox can find its message in the archive after an answer has arrived.

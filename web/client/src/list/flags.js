@@ -26,9 +26,10 @@ export async function changeFlags(parts, address, change) {
             throw error;
         isListed = false;
         const pinned = change.deleted ? false : change.pinned;
-        const { muted } = change;
-        if ((pinned ?? muted) !== undefined)
-            await connection.request('set', changeRequest(address, { pinned, muted }));
+        const { muted, mutedUntil, mentionsOnly } = change;
+        const rest = { pinned, muted, mutedUntil, mentionsOnly };
+        if (Object.values(rest).some((value) => value !== undefined))
+            await connection.request('set', changeRequest(address, rest));
     }
 
     const changesMarks = (change.archived ?? change.markedUnread ?? change.deleted) !== undefined;

@@ -6,6 +6,7 @@ import { ChatError, ignoreRefusal, logUnexpected } from '../errors.js';
 import { collect, readRow } from '../messages/archive.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
+import { readReaction } from './reactions.js';
 
 /** @import { Flags } from '../../api.js' */
 /** @import { Element } from '../../vendor/xmpp.js' */
@@ -20,7 +21,8 @@ import { isTrue } from '../protocol/xml.js';
  * @property {boolean} isInvitation Whether its latest message is an invitation from that address.
  * @property {boolean} left
  * @property {boolean} [isAddedByUser] Whether a user, and not an operator, is known to have made the account a member.
- * @property {number} [mutedUntil]
+ * @property {boolean} [mentioned]
+ * @property {import('../../api.js').ReactionNotice} [reaction]
  * @property {number} unread
  * @property {import('../messages/record.js').MessageRecord} [latest]
  *
@@ -37,18 +39,23 @@ export function readFlags(state) {
     for (const name of /** @type {const} */ (['pinned', 'muted', 'archived'])) {
         if (attrs[name]) flags[name] = isTrue(attrs[name]);
     }
+    if (attrs.muted) flags.mutedUntil = Date.parse(attrs['muted-until'] ?? '') || undefined;
+    if (attrs['mentions-only']) flags.mentionsOnly = isTrue(attrs['mentions-only']);
     if (attrs.read) flags.markedUnread = !isTrue(attrs.read);
     return flags;
 }
 
 /** @param {string} jid @param {Partial<Flags> & {deleted?: true}} flags */
-export function changeRequest(jid, { pinned, muted, archived, markedUnread, deleted }) {
+export function changeRequest(jid, flags) {
+    const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
     const read = markedUnread === undefined ? undefined : !markedUnread;
     return xml('conversation', {
         xmlns: ns.CONVERSATIONS,
         jid,
         pinned,
         muted,
+        'muted-until': mutedUntil === undefined ? undefined : new Date(mutedUntil).toISOString(),
+        'mentions-only': mentionsOnly,
         archived,
         read,
         deleted,
@@ -59,12 +66,20 @@ export function changeRequest(jid, { pinned, muted, archived, markedUnread, dele
  * Also has the conversations that the list lacks.
  * @param {import('../session.js').Session} session
  * @param {Connection} connection
+ * @returns {Promise<Map<string, Partial<Flags>>>}
  */
 export async function readMuted(session, connection) {
     const list = await session.cache
         .get(connection, xml('mute', { xmlns: ns.EIDER_PUSH }))
         .catch(ignoreRefusal);
-    return list?.getChildren('chat').map(({ attrs }) => attrs.jid ?? '') ?? [];
+    return new Map(
+        list
+            ?.getChildren('chat')
+            .map(({ attrs: { jid = '', until = '' } }) => [
+                jid,
+                { muted: true, mutedUntil: Date.parse(until) || undefined },
+            ]),
+    );
 }
 
 /** @param {Connection} connection @param {{after?: string, addresses?: string[]}} selection */
@@ -136,7 +151,8 @@ export async function readEntries(results, groups) {
                 Boolean(message.getChild('x', ns.MUC_USER)?.getChild('invite')),
             left: isTrue(state?.attrs.left),
             isAddedByUser: state?.attrs['added-by'] === 'user' || undefined,
-            mutedUntil: Date.parse(state?.attrs['muted-until'] ?? '') || undefined,
+            mentioned: isTrue(state?.attrs.mentioned) || undefined,
+            reaction: readReaction(entry, isGroup),
             unread: Number(entry?.attrs.unread) || 0,
             latest,
         };

@@ -2,11 +2,12 @@
 
 import { isEqual, Value } from '../live.js';
 import { fold } from '../messages/fold.js';
+import { mentionsUser } from '../messages/mentions.js';
 import { OWN } from '../messages/record.js';
 import * as ns from '../protocol/ns.js';
 import { isTrue } from '../protocol/xml.js';
 import { Job } from '../tasks.js';
-import { followChanges } from './changes.js';
+import { followChanges, MUTE_CHECK_MS } from './changes.js';
 import { UNREAD_MAX } from './entries.js';
 import { readFlags, readMuted } from './inbox.js';
 
@@ -32,6 +33,7 @@ export class List {
     #shown = new Map();
     /** The few that are more than their entry says. Any change computes them again. @type {Set<string>} */
     #provisional = new Set();
+    #unmuting;
 
     /** @param {import('../chat.js').Parts} parts */
     constructor(parts) {
@@ -39,10 +41,10 @@ export class List {
         this.#parts = parts;
         followChanges(parts);
         session.loaders.push(async (connection) => {
-            this.#flags = new Map(
-                (await readMuted(session, connection)).map((address) => [address, { muted: true }]),
-            );
+            this.#flags = await readMuted(session, connection);
         });
+        this.#unmuting = new Job(session, async () => this.#endMutes());
+        session.online.on(() => this.#endMutes());
         session.stanzas.on((stanza) => {
             const change = stanza.getChild('conversation', ns.CONVERSATIONS);
             if (change && session.isFromAccount(stanza) && stanza.attrs.type === 'headline')
@@ -125,8 +127,23 @@ export class List {
             feed.deleted.emit(jid);
         } else {
             this.#flags.set(jid, { ...this.#flags.get(jid), ...readFlags(change) });
+            this.#endMutes();
         }
         entries.refresh(jid, 0);
+    }
+
+    /** The server ends the mutes of its own entries. */
+    #endMutes() {
+        const now = this.#parts.session.clock.now();
+        for (const [address, flags] of this.#flags) {
+            const left = (flags.mutedUntil ?? Infinity) - now;
+            if (left <= 0) {
+                this.#flags.set(address, { ...flags, muted: false, mutedUntil: undefined });
+                this.#publish([address]);
+            } else if (left < Infinity) {
+                this.#unmuting.schedule(Math.min(left, MUTE_CHECK_MS.most));
+            }
+        }
     }
 
     /** @param {string[]} [changed] The default is all. */
@@ -190,7 +207,7 @@ export class List {
 
     /** The server's entry, as it will be once it has the new messages. @param {string} address */
     #listed(address) {
-        const { entries, markers } = this.#parts;
+        const { session, groups, entries, markers } = this.#parts;
         const entry = this.#entry(address);
         const arrived = entries.arrived(address);
         if (!entry && arrived.length === 0) return undefined;
@@ -198,25 +215,38 @@ export class List {
         const {
             pinned = false,
             muted = false,
+            mutedUntil,
+            mentionsOnly,
             left = false,
         } = entry ?? { ...this.#flags.get(address), left: false };
         const isUnchanged = arrived.length === 0;
         const markedUnread = isUnchanged && markers.isMarkedUnread(address);
         let unread = entry?.markedUnread && !markedUnread ? 0 : (entry?.unread ?? 0);
-        for (const { author, isAutomatic } of arrived) {
-            if (author !== OWN) unread = Math.min(unread + 1, UNREAD_MAX);
-            else if (!isAutomatic) unread = 0;
+        /** @param {Message | undefined} message */
+        const isMention = (message) =>
+            Boolean(message && mentionsUser(message, session.account, groups.find(address)));
+        // The server cannot see a mention in an encrypted message.
+        const listed = this.#preview(entry?.latest);
+        let mentioned = Boolean(entry?.mentioned || (listed?.encryption && isMention(listed)));
+        for (const record of arrived) {
+            if (record.author !== OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+            else if (!record.isAutomatic) unread = 0;
+            mentioned = unread > 0 && (mentioned || isMention(this.#preview(record)));
         }
         const latest = this.#preview(arrived.at(-1) ?? entry?.latest);
         if (latest && !markedUnread && markers.isAt(latest)) unread = 0;
         return {
             pinned,
             muted,
+            mutedUntil,
+            mentionsOnly,
             left,
             archived: isUnchanged && Boolean(entry?.archived),
             markedUnread,
             unread,
             latest,
+            mentioned: mentioned && unread > 0,
+            reaction: isUnchanged ? entry?.reaction : undefined,
         };
     }
 
@@ -224,12 +254,15 @@ export class List {
     #unlistedFlags(address) {
         const group = this.#parts.groups.find(address);
         const extensions = group?.bookmark?.getChild('extensions');
+        const notify = extensions?.getChild('notify');
         return {
             pinned: Boolean(extensions?.getChild('pinned')),
-            muted: Boolean(extensions?.getChild('notify')?.getChild('never')),
+            muted: Boolean(notify?.getChild('never')),
             archived: false,
             markedUnread: false,
             ...this.#flags.get(address),
+            ...(notify?.getChild('always') && { mentionsOnly: false }),
+            ...(notify?.getChild('on-mention') && { mentionsOnly: true }),
             ...this.#parts.unlisted.flags(address),
             left: Boolean(this.#hasSettled && group?.isLocal && !group.takesPart),
         };
@@ -243,7 +276,8 @@ export class List {
         const listed = this.#listed(address);
         const flags = listed ?? this.#unlistedFlags(address);
         const recent = unlisted.summary(address);
-        const { latest, unread } = listed && timeOf(listed) >= timeOf(recent) ? listed : recent;
+        const { latest, unread, mentioned, reaction } =
+            listed && timeOf(listed) >= timeOf(recent) ? listed : recent;
         const preview = latest && withoutAddress(latest);
         const unsent = hasUnsent
             ? fold(outbox.records(address), { hasOlder: true })
@@ -265,6 +299,11 @@ export class List {
             left: flags.left || hasLeft || group?.membership === 'removed',
             mayRejoin: Boolean(entry && hasLeft),
             unread: flags.markedUnread ? unread || 1 : unread,
+            mentionsOnly: Boolean(
+                group && (flags.mentionsOnly ?? (group.isPublic && !group.isSubscribed)),
+            ),
+            mentioned,
+            reaction,
             latest:
                 unsent && (unsent.state === 'queued' || unsent.time > timeOf({ latest }))
                     ? unsent

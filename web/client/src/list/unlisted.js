@@ -3,8 +3,10 @@
 import { Signal } from '../live.js';
 import { Archive, recordsOf } from '../messages/archive.js';
 import { fold } from '../messages/fold.js';
+import { mentionsUser } from '../messages/mentions.js';
 import { Job } from '../tasks.js';
 import { UNREAD_MAX } from './entries.js';
+import { findReaction } from './reactions.js';
 
 /** @import { Message } from '../../api.js' */
 /** @import { MessageRecord } from '../messages/record.js' */
@@ -90,9 +92,15 @@ export class Unlisted {
             .lastIndexOf(true);
         /** @param {Message} message */
         const isVisible = (message) => !message.retracted;
+        const unread = messages.slice(lastRead + 1).filter(isVisible);
+        const { session, groups } = this.#parts;
         return {
             latest: messages.filter(isVisible).at(-1),
-            unread: messages.slice(lastRead + 1).filter(isVisible).length,
+            unread: unread.length,
+            mentioned: unread.some((one) =>
+                mentionsUser(one, session.account, groups.find(address)),
+            ),
+            reaction: findReaction(this.#records(address), messages),
         };
     }
 

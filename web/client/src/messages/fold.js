@@ -343,7 +343,7 @@ const visibleContent = (item) => (item.retracted ? undefined : item.content);
 function quotationOf(item, index) {
     const reply = visibleContent(item)?.reply;
     if (!reply) return undefined;
-    const { id } = reply;
+    const { id, author } = reply;
     const original = index.referredToBy(item.replyEdit ?? item.record, id);
     if (!original)
         return index.retractedElsewhere.has(id) ? { id, text: '', isRetracted: true } : reply;
@@ -351,7 +351,14 @@ function quotationOf(item, index) {
     const key = keyOf(original.record);
     if (original.retracted) return { id, key, text: '', isRetracted: true };
     const { text = '', file, encryption } = original.content ?? {};
-    return { id, key, text, ...(file && { file }), ...(encryption && { isEncrypted: true }) };
+    return {
+        id,
+        key,
+        text,
+        ...(author && { author }),
+        ...(file && { file }),
+        ...(encryption && { isEncrypted: true }),
+    };
 }
 
 /** @param {Item} item @param {Index} index @returns {Message} */

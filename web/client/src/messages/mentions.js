@@ -7,6 +7,8 @@ import * as ns from '../protocol/ns.js';
 /** @import { Mention } from '../../api.js' */
 
 const MENTIONS_MAX = 100;
+/** Thai, Lao, Burmese, Khmer, Japanese and Chinese have no spaces between words. */
+const UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]/;
 
 /** @param {import('../outbox/outbox.js').Entry} entry @param {string} quotation It precedes the text in the body. */
 export function writeMentions({ to, text = '', mentions = [] }, quotation) {
@@ -60,6 +62,40 @@ export function keepMentions({ text, mentions }, edited) {
         end = start + name.length;
         return { ...mention, start, end };
     });
+}
+
+/**
+ * Whether a group's message names the user or answers her, as the server decides it for the list and for push.
+ * @param {import('../../api.js').Message} message
+ * @param {string} account
+ * @param {import('../groups/group.js').Group | undefined} group
+ */
+export function mentionsUser({ isOwn, text, mentions, replyTo }, account, group) {
+    if (isOwn || !group) return false;
+    const nickname = group.nickname ?? group.bookmark?.getChildText('nick');
+    if (replyTo?.author === account || mentions.some(({ address }) => address === account))
+        return true;
+    if (!nickname) return false;
+    return (
+        replyTo?.author === `${group.address}/${nickname}` ||
+        mentions.some((mention) => mention.nickname === nickname) ||
+        hasWord(text.toLowerCase(), nickname.toLowerCase())
+    );
+}
+
+/** @param {string} text @param {string} word */
+function hasWord(text, word) {
+    /** Older versions of Hermes lack `\p{L}`. @param {string} inner @param {string} outer */
+    const continues = (inner, outer) =>
+        (/\d/.test(outer) ||
+            outer !== outer.toUpperCase() ||
+            /[\u05d0-\u0dff\uac00-\ud7a3]/.test(outer)) &&
+        !UNSPACED.test(inner);
+    for (let start = text.indexOf(word); start >= 0; start = text.indexOf(word, start + 1)) {
+        const [before, after] = [text.charAt(start - 1), text.charAt(start + word.length)];
+        if (!continues(word[0], before) && !continues(word[word.length - 1], after)) return true;
+    }
+    return false;
 }
 
 function personIn(uri = '') {

@@ -12,7 +12,7 @@ import { readMentions } from './mentions.js';
 
 /**
  * @typedef {object} Links
- * @property {{id: string, text: string}} [reply]
+ * @property {{id: string, text: string, author?: string}} [reply]
  * @property {Message['mentions']} [mentions]
  * @property {string} [captionOf] The origin-id of a message with a file.
  * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
@@ -240,7 +240,7 @@ function readContent(stanza) {
  * @param {string} body
  */
 export function splitReply(stanza, body) {
-    const id = stanza.getChild('reply', ns.REPLY)?.attrs.id;
+    const { id, to } = stanza.getChild('reply', ns.REPLY)?.attrs ?? {};
     if (!id) return { text: body };
     const range = stanza
         .getChildren('fallback', ns.FALLBACK)
@@ -252,6 +252,6 @@ export function splitReply(stanza, body) {
         .join('');
     return {
         text: characters.join(''),
-        reply: { id, text: quotation.replace(/^> ?/gm, '').trim() },
+        reply: { id, text: quotation.replace(/^> ?/gm, '').trim(), ...(to && { author: to }) },
     };
 }
