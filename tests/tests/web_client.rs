@@ -50,6 +50,29 @@ async fn only_the_current_version_of_the_script_is_immutable() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_share_that_no_worker_has_taken_opens_the_page() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    ensure!(
+        get(&server, "manifest.json")
+            .await?
+            .contains("share_target")
+    );
+    ensure!(
+        get(&server, "share-worker.js")
+            .await?
+            .starts_with("HTTP/1.0 200")
+    );
+
+    let request = "POST /chat/share HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
+    let reply = web_reply(&server, &[], request, "").await?;
+    ensure!(
+        reply.starts_with("HTTP/1.0 303") && reply.contains("location: ./#share"),
+        "{reply}"
+    );
+    Ok(())
+}
+
 /// The file names that follow `prefix` in a page or a minified script.
 fn names_after<'a>(text: &'a str, prefix: &str) -> BTreeSet<&'a str> {
     let rests = text.split(prefix).skip(1);
@@ -124,6 +147,11 @@ async fn converse_is_served_if_the_configuration_needs_it() -> Result<()> {
     ] {
         let server = Server::start(Kind::Eider, config)?;
         ensure!(get(&server, "").await?.contains(CONVERSE), "{config}");
+        let manifest = get(&server, "manifest.json").await?;
+        ensure!(
+            manifest.contains("start_url") && !manifest.contains("share_target"),
+            "{manifest}"
+        );
     }
     Ok(())
 }

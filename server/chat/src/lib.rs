@@ -32,6 +32,11 @@ pub fn routes(config: ConfigWatch) -> Router {
         .route("/chat", get(|| async { Redirect::temporary("chat/") }))
         .route("/chat/", get(page))
         .route("/chat/server.json", get(server))
+        // A service worker normally takes what other apps share. Without it, the page asks the user to share again.
+        .route(
+            "/chat/share",
+            get(page).post(|| async { Redirect::to("./#share") }),
+        )
         .route("/chat/{*file}", get(page))
         .with_state(config)
 }
@@ -129,14 +134,17 @@ async fn serve_from_directory(directory: PathBuf, mut request: Request) -> Respo
 }
 
 fn serve_embedded(config: &Config, request: &Request) -> Response {
+    let is_classic = config.needs_converse(host_for(config, request.headers()));
     let name = match request
         .uri()
         .path()
         .strip_prefix("/chat/")
         .unwrap_or_default()
     {
-        "" | PAGE if !config.needs_converse(host_for(config, request.headers())) => PAGE,
+        "" | PAGE if !is_classic => PAGE,
         "" | PAGE | "classic" => CLASSIC_PAGE,
+        // Converse cannot receive what other apps share, so its manifest does not offer that.
+        "manifest.json" if is_classic => "classic-manifest.json",
         name => name,
     };
     embedded::serve(name, request)
