@@ -100,6 +100,21 @@ async fn until_contact(client: &mut Client, name: &str, subscription: &str) -> R
     }
 }
 
+/// Waits until the inviter's archive has the notice of a new account.
+async fn until_told(server: &Server, inviter: &str, invitee: &str) -> Result<()> {
+    let (account, began) = (format!("{inviter}@localhost"), Instant::now());
+    let notice = format!("{invitee}@localhost has accepted your invitation.");
+    loop {
+        let rows = server.json_rows(&["archive", "messages", &account, "--reason", "test"])?;
+        let archived = format!("{rows:?}");
+        if archived.contains(&notice) {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < TIMEOUT, "{archived}");
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
 async fn with_anna() -> Result<Server> {
     let server = Server::start(Kind::Eider, "")?;
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
@@ -144,6 +159,8 @@ async fn commands_name_the_reason_for_a_refusal() -> Result<()> {
         ("invite --host far.example", "not a host of this server"),
         ("invite --valid-for 366d", "at most 365 days"),
         ("invite --from anna@localhost", "is disabled"),
+        ("invite --name bert --uses 2", "cannot have a user name"),
+        ("invite --room a@conference.localhost", "needs an inviter"),
         ("invite --name bert list", "only to new invitations"),
         ("user reset anna@localhost", "is disabled"),
     ] {
@@ -192,6 +209,45 @@ async fn a_crash_after_the_registration_still_makes_contacts() -> Result<()> {
         let mut client = log_in(&server, name, PASSWORD).await?;
         until_contact(&mut client, contact, "both").await?;
     }
+    until_told(&server, "anna", "bert").await
+}
+
+#[tokio::test]
+async fn a_link_into_a_room_keeps_its_other_uses_after_a_crash() -> Result<()> {
+    const ROOM: &str = "trip@conference.localhost";
+    let server = with_anna().await?;
+    let command = format!("invite --from anna@localhost --room {ROOM} --uses 2");
+    fails(&server, &command, "may not invite into").await?;
+    server.json_rows(&["room", "create", ROOM, "--owner", "anna@localhost"])?;
+    server.json_rows(&["room", "set", ROOM, "membersonly=1"])?;
+    let token = server.token("inviter --scope invitations:write").await?;
+    let arguments = serde_json::json!({ "from": "anna@localhost", "room": ROOM });
+    let refused = server.api(&token, "invitation-create", arguments).await?;
+    ensure!(refused.body.contains("rooms:write"), "{}", refused.body);
+    let link = create(&server, &Vec::from_iter(command.split(' ')))?;
+
+    server.terminate()?;
+    server.kill_at("invitation-redeemed:1");
+    server.run()?;
+    let mut client = admitted(&server, &link).await?;
+    let answer = register(&mut client, "bert", PASSWORD).await;
+    ensure!(answer.is_err(), "the server has not crashed: {answer:?}");
+    server.await_exit()?;
+    server.kill_at("");
+    server.run()?;
+    until_told(&server, "anna", "bert").await?;
+    let open = server.json_rows(&["invite", "list"])?;
+    ensure!(open.len() == 1, "{open:?}");
+    ensure!(open[0]["room"] == ROOM && open[0]["uses"] == 1, "{open:?}");
+
+    let mut client = admitted(&server, &link).await?;
+    assert_eq!(register(&mut client, "carl", PASSWORD).await?, DONE);
+    assert_eq!(present(&server, &link).await?.1, INVALID);
+    let members = format!("{:?}", server.json_rows(&["room", "affiliations", ROOM])?);
+    ensure!(
+        members.contains("bert@") && members.contains("carl@"),
+        "{members}"
+    );
     Ok(())
 }
 
@@ -215,6 +271,7 @@ async fn race(inviter: &str, invitees: &[(&Server, &str)]) -> Result<()> {
             let mut invitee = log_in(server, name, PASSWORD).await?;
             until_contact(&mut invitee, inviter, "both").await?;
             until_contact(&mut host, name, "both").await?;
+            until_told(server, inviter, name).await?;
         } else {
             assert_eq!(answer, INVALID);
             let shown = server.json_rows(&["user", "show", &format!("{name}@localhost")])?;

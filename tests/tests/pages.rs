@@ -176,6 +176,43 @@ async fn a_link_from_the_account_page_can_include_a_room() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_user_limits_and_revokes_her_link_for_several_people() -> Result<()> {
+    let server = with_anna(&format!("{EVERYONE_INVITES}invitations.per_account = 5")).await?;
+    server.add_accounts(&["bert".to_owned()], PASSWORD).await?;
+    let page = log_in(&server, "anna", PASSWORD).await?;
+    page.expect(200, &["max='5'"]).lacks("open invitations");
+    let ticket = page.ticket()?;
+    for (fields, status) in [("uses=6", 429), ("uses=0", 422), ("hours=169", 422)] {
+        let refused = act(&server, ticket, &format!("invite&{fields}")).await?;
+        refused.expect(status, &[]).lacks("/invite/");
+    }
+
+    let created = act(&server, ticket, "invite&uses=3&hours=2").await?;
+    created.expect(200, &["Uses left: 3", "max='2'"]);
+    let path = format!("/invite/{}", created.between("/invite/", '<')?);
+    let picture = format!("{path}/qr");
+    let shown = get(&server, &picture, "").await?;
+    shown.expect(200, &["image/svg+xml", "<svg xmlns"]);
+    let landing = get(&server, &path, "").await?;
+    landing.expect(200, &["../chat/#invitation=xmpp%3Aanna%40localhost"]);
+    let form = format!("display_name=Carla&{}", password_fields(PASSWORD));
+    post(&server, &path, &form).await?.expect(200, &[]);
+
+    let id = created.between("name='invitation' value='", '\'')?;
+    let revoke = format!("revoke_invitation&invitation={id}");
+    let other = log_in(&server, "bert", PASSWORD).await?;
+    act(&server, other.ticket()?, &revoke).await?;
+    get(&server, &path, "").await?.expect(200, &[]);
+
+    // Carla's account still counts.
+    let revoked = act(&server, ticket, &revoke).await?;
+    revoked.expect(200, &["max='4'"]).lacks("open invitations");
+    get(&server, &path, "").await?.expect(404, &[]);
+    get(&server, &picture, "").await?.expect(404, &[]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn an_invitee_learns_the_inviters_name_and_her_own_user_name() -> Result<()> {
     let server = with_anna("").await?;
     server.json_rows(&["user", "profile", "anna@localhost", "--name", "Anna <Berg>"])?;
@@ -186,6 +223,12 @@ async fn an_invitee_learns_the_inviters_name_and_her_own_user_name() -> Result<(
     let form = format!("display_name=Bert+Olsen&{}", password_fields(PASSWORD));
     let page = post(&server, &path, &form).await?;
     page.expect(200, &["Your username is “bert.olsen”"]);
+
+    // The web client opens the chat with the inviter.
+    let sealed = page.between("name='login' value='", '\'')?;
+    let cookie = format!("Cookie: __Host-eider-chat={sealed}\r\n");
+    let login = request(&server, "POST /chat/login", &cookie, "").await?;
+    login.expect(200, &[r#""chat":"anna@localhost""#]);
     Ok(())
 }
 

@@ -45,6 +45,9 @@ struct InviteOptions {
     /// How many accounts the link can create; the default is one
     #[arg(long, value_name = "NUMBER")]
     uses: Option<u32>,
+    /// A group chat into which the account of --from also invites, for example trip@conference.example.org
+    #[arg(long, value_name = "ROOM")]
+    room: Option<String>,
     /// A note that `eider invite list` shows
     #[arg(long)]
     note: Option<String>,
@@ -87,6 +90,7 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
                 from: new.from,
                 groups: new.group,
                 uses: new.uses,
+                room: new.room,
                 note: new.note,
                 valid_seconds: new.valid_for.map(|time| time.as_secs()),
             };
@@ -179,6 +183,7 @@ async fn list(global: &Global, host: Option<String>, page: Page) -> Result<(), F
             info.expires,
             info.uses.to_string(),
             info.groups.join(", "),
+            info.room.unwrap_or_default(),
             info.created_by.unwrap_or_default(),
             info.paused
                 .map_or_else(|| "ok".to_owned(), |why| format!("paused: {why}")),
@@ -195,6 +200,7 @@ async fn list(global: &Global, host: Option<String>, page: Page) -> Result<(), F
         "expires",
         "uses",
         "groups",
+        "room",
         "created by",
         "state",
         "note",

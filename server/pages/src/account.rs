@@ -33,7 +33,7 @@ use crate::sign_in::SignInCookie;
 use crate::ticket::Ticket;
 use crate::{
     Pages, chat, device_passwords, devices, download, files, invite, layout, omemo_devices,
-    sign_in, user_search,
+    own_invitations, sign_in, user_search,
 };
 
 /// The name of the device passwords that sign-ins to the web client create.
@@ -125,7 +125,17 @@ pub async fn submit(
         }
     };
     let done = match action {
-        "invite" => session.invite(form.get("room")).await,
+        "invite" => {
+            let peer = visitor.address.ip();
+            let created =
+                own_invitations::create(&pages, texts, &session.account, peer, &form).await;
+            created.map_err(|error| invite::explain(texts, error))
+        }
+        "revoke_invitation" => {
+            let id = form.get("invitation");
+            let revoked = own_invitations::revoke(&pages, texts, session.record.id, id).await;
+            revoked.map_err(|error| invite::explain(texts, error))
+        }
         "search" => {
             let set = user_search::set(&pages, &session.account, form.get("listed")).await;
             set.map_err(|error| Problem::unavailable(texts, &error))
@@ -337,23 +347,27 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Creates an invitation, and returns the section that shows it.
-    async fn invite(&self, room: &str) -> Result<Html, Problem> {
-        let texts = self.visitor.texts;
-        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
-        let room = (!room.is_empty()).then_some(room);
-        let created = invitations.invite(&self.account, Some(peer), room).await;
-        let invitation = created.map_err(|error| invite::explain(texts, error))?;
-        let link = invitation.link.unwrap_or(invitation.uri);
-        Ok(html!(
-            "<section><p>{send}</p><p class='copy'>{link}</p>{code}<p><small>{validity}</small></p></section>",
-            send = texts.send_link,
-            link = link,
-            code = layout::qr_code(&texts.qr_code, &link),
-            validity = texts
-                .valid_until
-                .with("time", layout::time(invitation.expires)),
-        ))
+    /// The form for a new invitation if the user may invite, and her open links.
+    async fn invitations(&self) -> Result<Html, Problem> {
+        let (pages, texts) = (self.pages, self.visitor.texts);
+        let peer = self.visitor.address.ip();
+        let mut sections = Vec::new();
+        if pages
+            .parts
+            .invitations
+            .may_invite(&self.account, Some(peer))
+            .await
+        {
+            let fields = own_invitations::fields(pages, texts, &self.account, peer).await;
+            let fields = fields.map_err(|error| invite::explain(texts, error))?;
+            let form = self.form("invite", fields, &texts.create_invitation);
+            sections.push(section(&texts.invite, form));
+        }
+
+        let form = |fields: Html| self.form("revoke_invitation", fields, &texts.revoke_invitation);
+        let list = own_invitations::list(pages, texts, &self.account, self.record.id, form).await;
+        sections.push(list.map_err(|error| invite::explain(texts, error))?);
+        Ok(Html::from_iter(sections))
     }
 
     /// Revokes a client, and returns the confirmation. A client that is already gone is no error, so the form can be resent.
@@ -420,7 +434,7 @@ impl<'a> Session<'a> {
             self.revoke(&browsers[0].id).await?;
         }
         let password = self.create_password(BROWSER_PASSWORD).await?;
-        let login = chat::seal(self.pages, &self.account, &password, None);
+        let login = chat::seal(self.pages, &self.account, &password, chat::Start::default());
         Ok(chat::redirect("chat/", &login))
     }
 
@@ -502,15 +516,9 @@ impl<'a> Session<'a> {
             Ok(result) => (vec![result], None),
             Err(problem) => (Vec::new(), Some(problem)),
         };
-        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
-        if invitations.may_invite(&self.account, Some(peer)).await {
-            let mut fields = vec![html!("<p>{hint}</p>", hint = texts.invite_hint)];
-            match invite::room_field(self.pages, texts, &self.account).await {
-                Ok(field) => fields.push(field),
-                Err(failure) => problem = problem.or(Some(failure)),
-            }
-            let form = self.form("invite", Html::from_iter(fields), &texts.create_invitation);
-            parts.push(section(&texts.invite, form));
+        match self.invitations().await {
+            Ok(invitations) => parts.push(invitations),
+            Err(failure) => problem = problem.or(Some(failure)),
         }
         match self.devices().await {
             Ok(devices) => parts.push(devices),

@@ -23,16 +23,26 @@ const COOKIE_SECONDS: u32 = 120;
 struct Login {
     jid: BareJid,
     password: String,
-    /// The room to open.
     room: Option<String>,
+    chat: Option<BareJid>,
+}
+
+/// The chat that the client opens first.
+#[derive(Default)]
+pub struct Start {
+    /// A room, which the client joins.
+    pub room: Option<String>,
+    /// The person whose chat opens if there is no room.
+    pub chat: Option<BareJid>,
 }
 
 /// Encrypts a login for [`redirect`].
-pub fn seal(pages: &Pages, account: &BareJid, password: &str, room: Option<&str>) -> String {
+pub fn seal(pages: &Pages, account: &BareJid, password: &str, start: Start) -> String {
     let login = Login {
         jid: account.clone(),
         password: password.to_owned(),
-        room: room.map(str::to_owned),
+        room: start.room,
+        chat: start.chat,
     };
     pages.tickets.seal(&login, clock::timestamp())
 }
@@ -44,12 +54,12 @@ pub fn button(
     texts: &Texts,
     account: &BareJid,
     password: &str,
-    room: Option<&str>,
+    start: Start,
 ) -> Html {
     html!(
         "<form method='post' action='../chat/open'><input type='hidden' name='login' value='{login}'>\
          <button>{text}</button></form>",
-        login = seal(pages, account, password, room),
+        login = seal(pages, account, password, start),
         text = texts.open_chat,
     )
 }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::{Path, State};
 use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use eider_config::Config;
 use eider_core::account::invitations::{Error, Invitation, Kind, Names};
 use eider_core::account::{assigned_names, profile};
 use eider_core::names;
+use eider_core::presence::InvitableRoom;
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::{BareJid, localpart_from_name};
 
@@ -29,6 +30,22 @@ pub async fn show(
 ) -> Response {
     match pages.parts.invitations.find(&token).await {
         Ok(invitation) => landing(&pages, &visitor, &invitation, &Form::parse(b""), None).await,
+        Err(error) => unusable(visitor.texts, error),
+    }
+}
+
+/// The QR code of a valid link, as a picture for the web client.
+pub async fn qr_code(
+    State(pages): State<Arc<Pages>>,
+    Path(token): Path<String>,
+    visitor: Visitor,
+) -> Response {
+    match pages.parts.invitations.find(&token).await {
+        Ok(invitation) => {
+            let link = invitation.link.unwrap_or(invitation.uri);
+            let picture = layout::qr_code(&visitor.texts.qr_code, &link);
+            ([(header::CONTENT_TYPE, "image/svg+xml")], picture.0).into_response()
+        }
         Err(error) => unusable(visitor.texts, error),
     }
 }
@@ -77,7 +94,11 @@ pub async fn submit(
         tracing::warn!(%account, %error, "cannot find an invited account's room");
         None
     });
-    let button = chat::button(&pages, texts, &account, password, room.as_deref());
+    let start = chat::Start {
+        room,
+        chat: invitation.inviter.clone(),
+    };
+    let button = chat::button(&pages, texts, &account, password, start);
     finished(&pages.config(), &visitor, is_new, &account, button)
 }
 
@@ -154,6 +175,10 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
             StatusCode::TOO_MANY_REQUESTS,
             texts.too_many_invitations.with("number", limit),
         ),
+        Error::BadUses(max) | Error::BadValidity(max) => {
+            Problem::input(texts.bad_number.with("number", max))
+        }
+        Error::Upgrading => Problem::unavailable(texts, &Error::Upgrading),
         Error::BadName => Problem::input(&texts.bad_name),
         Error::NameTaken | Error::NameHasRights => Problem::input(&texts.name_taken),
         Error::ShortPassword(minimum) => {
@@ -187,15 +212,9 @@ async fn landing(
     let texts = visitor.texts;
     let is_first = pages.parts.invitations.is_first_password(invitation).await;
     let form = form(&pages.config(), texts, invitation, entered, is_first);
-    let validity = if invitation.terms.extra_uses > 0 {
-        &texts.valid_for_several
-    } else {
-        &texts.valid_until
-    };
-    let until = layout::time(invitation.expires);
     let validity = html!(
         "<footer>{text}</footer>",
-        text = validity.with("time", until)
+        text = validity(texts, invitation)
     );
     let mut response = if invitation.kind == Kind::Reset {
         let body = html!(
@@ -211,19 +230,26 @@ async fn landing(
         page(texts, title, problem, body)
     } else {
         let title = title(pages, texts, invitation).await;
+        let room = pages
+            .parts
+            .invitations
+            .room_of(invitation)
+            .await
+            .ok()
+            .flatten();
         let form = html!(
-            "<p>{hint}</p>{form}",
+            "<p>{hint}</p>{form}{existing}",
             hint = texts.sign_up_hint,
-            form = form
+            form = form,
+            existing = existing_account(&pages.config(), texts, invitation, room.as_ref()),
         );
         let choices = [
             section(&texts.sign_up_here, form),
             app_section(&pages.config(), visitor, invitation),
         ];
-        let room = room_note(pages, texts, invitation).await;
         let body = html!(
             "<p>{about}</p>{room}{choices}{scan}{validity}",
-            room = room,
+            room = room.map(|room| room_note(texts, &room)).unwrap_or_default(),
             about = texts.about.with("host", &invitation.host),
             choices = Html::from_iter(choices),
             scan = scan_section(texts, invitation),
@@ -236,6 +262,15 @@ async fn landing(
         response.headers_mut().insert(header::LINK, link);
     }
     response
+}
+
+pub fn validity(texts: &Texts, invitation: &Invitation) -> String {
+    let text = if invitation.terms.extra_uses > 0 {
+        &texts.valid_for_several
+    } else {
+        &texts.valid_until
+    };
+    text.with("time", layout::time(invitation.expires))
 }
 
 /// Anybody can choose a name, so the inviter's address is shown too.
@@ -252,38 +287,36 @@ async fn title(pages: &Pages, texts: &Texts, invitation: &Invitation) -> String 
     }
 }
 
-async fn room_note(pages: &Pages, texts: &Texts, invitation: &Invitation) -> Html {
-    let Ok(Some(room)) = pages.parts.invitations.room_of(invitation).await else {
-        return Html::default();
-    };
+fn room_note(texts: &Texts, room: &InvitableRoom) -> Html {
     html!(
         "<p>{text}</p>",
         text = texts.invited_to_room.with("name", &room.name)
     )
 }
 
-/// The account page's field for the room of a new invitation. It is empty if the inviter has no such room.
-pub async fn room_field(pages: &Pages, texts: &Texts, inviter: &BareJid) -> Result<Html, Problem> {
-    let rooms = pages.parts.invitations.rooms(inviter).await;
-    let mut rooms = rooms.map_err(|error| explain(texts, error))?;
-    if rooms.is_empty() {
-        return Ok(Html::default());
+/// The way for somebody who already has an account in the web client. The fragment keeps the token out of the logs of proxies.
+fn existing_account(
+    config: &Config,
+    texts: &Texts,
+    invitation: &Invitation,
+    room: Option<&InvitableRoom>,
+) -> Html {
+    let has_own_client = config.web.chat_directory.is_none()
+        && !config.needs_converse(config.host(&invitation.host));
+    if invitation.kind != Kind::Contact || !has_own_client {
+        return Html::default();
     }
 
-    rooms.sort_by_cached_key(|room| room.name.to_lowercase());
-    let options = Html::from_iter(rooms.iter().map(|room| {
-        html!(
-            "<option value='{jid}'>{name}</option>",
-            jid = room.jid.as_str(),
-            name = room.name
-        )
-    }));
-    Ok(html!(
-        "<label>{label}<select name='room'><option value=''>{none}</option>{options}</select></label>",
-        label = texts.invite_to_room,
-        none = texts.no_room,
-        options = options,
-    ))
+    let mut fragment = form_urlencoded::Serializer::new(String::new());
+    fragment.append_pair("invitation", &invitation.uri);
+    if let Some(room) = room {
+        fragment.append_pair("group", room.jid.as_str());
+    }
+    html!(
+        "<p><a href='../chat/#{fragment}'>{text}</a></p>",
+        fragment = fragment.finish(),
+        text = texts.have_account_here.with("host", &invitation.host),
+    )
 }
 
 /// Tells app users to turn encryption off, if the host's web client cannot decrypt.

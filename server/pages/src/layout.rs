@@ -133,7 +133,7 @@ pub fn time(at: Timestamp) -> String {
     format!("{}\u{a0}UTC", minutes.replace('T', " "))
 }
 
-/// A QR code as inline SVG. It is black on white in dark mode too, because not all scanners read inverted codes.
+/// A QR code as SVG. It is black on white in dark mode too, because not all scanners read inverted codes.
 pub fn qr_code(label: impl AsRef<str>, link: &str) -> Html {
     // A link is far shorter than the capacity of a QR code.
     let Ok(code) = QrCode::new(link) else {
@@ -147,8 +147,8 @@ pub fn qr_code(label: impl AsRef<str>, link: &str) -> Html {
         }
     }
     html!(
-        "<svg class='qr' role='img' aria-label='{label}' viewBox='0 0 {size} {size}' shape-rendering='crispEdges'>\
-         <rect width='{size}' height='{size}' fill='#fff'/><path d='{path}' fill='#000'/></svg>",
+        "<svg xmlns='http://www.w3.org/2000/svg' class='qr' role='img' aria-label='{label}' viewBox='0 0 {size} {size}' \
+         shape-rendering='crispEdges'><rect width='{size}' height='{size}' fill='#fff'/><path d='{path}' fill='#000'/></svg>",
         label = label.as_ref(),
         size = (width + 2 * QUIET_ZONE).to_string(),
         path = path,

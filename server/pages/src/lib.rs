@@ -15,6 +15,7 @@ mod invite;
 mod language;
 mod layout;
 mod omemo_devices;
+mod own_invitations;
 mod request;
 mod sign_in;
 mod ticket;
@@ -62,6 +63,7 @@ pub fn routes(parts: PageParts) -> Router {
     let tickets = Tickets::new(&parts.streams.config.borrow(), &*parts.streams.random);
     Router::new()
         .route("/invite/{token}", get(invite::show).post(invite::submit))
+        .route("/invite/{token}/qr", get(invite::qr_code))
         .route("/account", get(account::show).post(account::submit))
         .route("/chat/open", post(chat::open))
         .route("/chat/login", post(chat::redeem))

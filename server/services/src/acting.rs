@@ -25,4 +25,11 @@ pub trait Actor: Send + Sync {
         stanza: &'a Stanza,
         repeated: Option<Timestamp>,
     ) -> BoxFuture<'a, Result<(), StanzaError>>;
+
+    /// Sends a message that the server writes in the name of any account. Only the recipient's rules apply, and only the
+    /// recipient keeps it.
+    ///
+    /// # Errors
+    /// If the message is refused or cannot be confirmed.
+    fn send_notice<'a>(&'a self, stanza: &'a Stanza) -> BoxFuture<'a, Result<(), StanzaError>>;
 }

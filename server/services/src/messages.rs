@@ -51,6 +51,15 @@ impl Post {
         self.send_again(stanza, to, self.peers.inherited()).await
     }
 
+    /// Sends a message that the server writes in an account's name. That account keeps no copy, so any member can do this.
+    ///
+    /// # Errors
+    /// As for [`Post::send`].
+    pub async fn send_notice(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
+        self.send_sides(stanza, to, self.peers.inherited(), Sides::Recipient)
+            .await
+    }
+
     /// Like [`Post::send`]. If `repeated` is set, a failed cluster member may have sent the same message since that time, so it
     /// is checked for being a duplicate.
     ///
@@ -61,6 +70,16 @@ impl Post {
         stanza: &Stanza,
         to: &Jid,
         repeated: Option<Timestamp>,
+    ) -> Result<(), StanzaError> {
+        self.send_sides(stanza, to, repeated, Sides::Both).await
+    }
+
+    async fn send_sides(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        repeated: Option<Timestamp>,
+        sides: Sides,
     ) -> Result<(), StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let config = self.config.borrow().clone();
@@ -76,7 +95,7 @@ impl Post {
             _ => self.enter(to, destination),
         };
         let refusal = match local {
-            Ok(_slot_guard) => match self.staged(stanza, to, Sides::Both).await? {
+            Ok(_slot_guard) => match self.staged(stanza, to, sides).await? {
                 Next::Deliver(message) => {
                     // Nothing was stored, so there are no archive positions.
                     self.delivery.deliver(&message, &[]);

@@ -196,12 +196,14 @@ fn file_proxy(parts: &ExtensionParts) -> Arc<FileProxy> {
 
 /// Builds in-band registration and invitations.
 fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>) {
-    let invitations = Arc::new(Invitations::new(
+    let invitations = Invitations::new(
         parts.config.clone(),
         parts.storage.clone(),
         parts.changes.clone(),
         parts.policy.clone(),
-    ));
+    );
+    let notices = eider_admin::hook_messages::notice_sender(parts.answers.clone());
+    let invitations = Arc::new(invitations.with_notices(notices));
     let registration = Registration::new(RegistrationParts {
         config: parts.config.clone(),
         storage: parts.storage.clone(),

@@ -4,12 +4,16 @@
 //! sends it in a subscription request. In these two states it is *pending*, and `contact` has the invitee's JID. It becomes 3
 //! once no roster change is left to make, which is at once if there is no inviter. The column `kind` has the number of an
 //! `InvitationKind`.
+//!
+//! A link with an inviter can have several uses. Each but the last gets a *use row*, which looks like a used invitation for one
+//! person. It is pending by itself, and still counts against the inviter's limit after the link has been revoked.
 
 use async_trait::async_trait;
 
 use crate::account_status::group_policy;
 use crate::groups::split_names;
-use crate::sql::{Dialect, Row, Sql, statement};
+use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::tables::{Cell, row_digest};
 use crate::{AccountId, Cause, Creator, Credentials, Error, HookEvent, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
@@ -60,12 +64,66 @@ pub struct InvitationRecord {
 pub struct InvitationTerms {
     /// The shared groups that new accounts join.
     pub groups: Vec<String>,
-    /// How many more times it can be used after its next use. This must be 0 if there is an inviter.
+    /// How many more times it can be used after its next use.
     pub extra_uses: u32,
     /// A note for administrators.
     pub note: Option<String>,
     /// The room into which the inviter also invites.
     pub room: Option<AccountId>,
+}
+
+/// The limit for one inviter. Each use of a link takes a *place*, from the link's creation on.
+#[derive(Debug, Clone, Copy)]
+pub struct InvitationLimit {
+    pub places: u32,
+    /// An expired link gives its places back, except the used ones of a link that was created after this time. Short-lived links
+    /// could otherwise create any number of accounts.
+    pub used_since: Timestamp,
+}
+
+impl InvitationLimit {
+    pub const NONE: InvitationLimit = InvitationLimit {
+        places: u32::MAX,
+        used_since: Timestamp(i64::MAX),
+    };
+}
+
+/// Selects the number of places that an inviter has taken, given the placeholders of three values.
+macro_rules! places_taken {
+    ($account:literal, $now:literal, $used_since:literal) => {
+        concat!(
+            "SELECT CAST(coalesce(sum(extra_uses + 1), 0) AS bigint) FROM invitation WHERE kind <> 2 AND account = ",
+            $account,
+            " AND (expires_at > ",
+            $now,
+            " OR (state <> 0 AND created_at > ",
+            $used_since,
+            "))"
+        )
+    };
+}
+pub(crate) use places_taken;
+
+/// Inserts the use row `$2`, with this state, for the invitee `$3` of the link `$1`. It follows the update that has taken the
+/// use, and does nothing if that was the last one.
+macro_rules! add_use_row {
+    ($state:literal) => {
+        concat!(
+            "INSERT INTO invitation (id, kind, host, account, inviter, created_at, expires_at, state, contact, room)
+             SELECT $2, kind, host, account, inviter, created_at, expires_at, ",
+            $state,
+            ", $3, room FROM invitation WHERE id = $1 AND inviter IS NOT NULL AND state = 0"
+        )
+    };
+}
+
+/// Adds the use row of a registration.
+pub(crate) const ADD_REGISTRATION: &str = add_use_row!("1");
+
+/// The id of a use row. It has a digest in place of the invitee's address, because the row can outlast her account.
+pub(crate) fn use_row_id(link: &str, invitee: &str) -> String {
+    let digest = row_digest(&[Cell::Text(invitee.to_owned())]);
+    format!("{link}/{digest:016x}")
 }
 
 /// Adds the shared group `$3` of the host `$2` to the invitation `$1`, if that group exists.
@@ -92,6 +150,7 @@ pub(crate) const INHERIT_POLICY: &str = concat!(
 /// A used invitation whose inviter and invitee are not contacts yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingContact {
+    /// The id of the link, which several invitees can share.
     pub id: String,
     /// The inviter's bare JID.
     pub inviter: String,
@@ -101,6 +160,13 @@ pub struct PendingContact {
     pub has_registered: bool,
     /// The room into which the invitee is still to be invited.
     pub room: Option<AccountId>,
+}
+
+impl PendingContact {
+    /// Identifies this use of the link.
+    pub fn use_id(&self) -> String {
+        use_row_id(&self.id, &self.invitee)
+    }
 }
 
 /// The condition, in the SQL of both engines, that a row is unused and its account is not disabled.
@@ -123,9 +189,40 @@ pub(crate) use inherited_trust;
 /// presented.
 #[async_trait]
 pub trait Invitations: Sql {
-    /// Stores an invitation. Returns false, and stores nothing, if its inviter already has `limit` invitations that have not
-    /// expired. Used ones count too.
-    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error>;
+    /// Stores an invitation. Returns false, and stores nothing, if its uses would exceed its inviter's limit.
+    async fn invitation_add(
+        &self,
+        new: &InvitationRecord,
+        limit: InvitationLimit,
+    ) -> Result<bool, Error>;
+
+    /// How many more people an account may invite.
+    async fn invitation_places_left(
+        &self,
+        inviter: AccountId,
+        limit: InvitationLimit,
+        now: Timestamp,
+    ) -> Result<u32, Error> {
+        let sql = places_taken!("$1", "$2", "$3");
+        let query = statement!(sql, inviter, now, limit.used_since);
+        let taken: Option<u32> = self.select(query).await?.first(|row| row.get(0))?;
+        Ok(limit.places.saturating_sub(taken.unwrap_or(0)))
+    }
+
+    /// The invitations that an account has created itself, and that can still be used; newest first.
+    async fn invitation_list_own(
+        &self,
+        inviter: AccountId,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<InvitationRecord>, Error> {
+        let sql = format!(
+            "{SELECT} WHERE account = $1 AND coalesce(created_by, inviter) = inviter AND state = 0 AND expires_at > $2
+             ORDER BY created_at DESC, id DESC LIMIT $3"
+        );
+        let query = statement!(sql, inviter, now, limit);
+        self.select(query).await?.all(read_invitation)
+    }
 
     /// A usable invitation, which may have expired.
     async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
@@ -202,26 +299,40 @@ pub trait Invitations: Sql {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
-    /// Uses up a contact invitation of `inviter` for a subscription request of `invitee`. Returns false if it is not usable.
+    /// Takes one use of a contact invitation of `inviter` for a subscription request of `invitee`. Returns false if it is not
+    /// usable, or if she has used it before: she must not undo her removal from the contacts or from the room.
     async fn invitation_subscribe(
         &self,
         id: &str,
         inviter: AccountId,
         invitee: &str,
     ) -> Result<bool, Error> {
-        let sql = concat!(
-            "UPDATE invitation SET state = 2, contact = $3 WHERE id = $1 AND kind = 1 AND account = $2 AND ",
+        let take_use = concat!(
+            "UPDATE invitation SET state = CASE WHEN extra_uses > 0 THEN 0 ELSE 2 END,
+             contact = CASE WHEN extra_uses = 0 THEN $3 END,
+             extra_uses = CASE WHEN extra_uses > 0 THEN extra_uses - 1 ELSE 0 END
+             WHERE id = $1 AND kind = 1 AND account = $4 AND NOT EXISTS (SELECT 1 FROM invitation u WHERE u.id = $2) AND ",
             usable!()
         );
-        Ok(self.execute(statement!(sql, id, inviter, invitee)).await? > 0)
+        let add_row = concat!(
+            add_use_row!("2"),
+            " AND kind = 1 AND account = $4 AND ",
+            usable!(),
+            " ON CONFLICT DO NOTHING"
+        );
+        let use_row = use_row_id(id, invitee);
+        let statements =
+            [take_use, add_row].map(|sql| statement!(sql, id, use_row, invitee, inviter));
+        Ok(self.transact(Transaction::of(statements)).await? > 0)
     }
 
     /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.
     async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
         let sql = "SELECT id, inviter, contact, state = 1, room FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
         self.select(statement!(sql, limit)).await?.all(|row| {
+            let row_id: String = row.get(0)?;
             Ok(PendingContact {
-                id: row.get(0)?,
+                id: row_id.split('/').next().unwrap_or_default().to_owned(),
                 inviter: row.get(1)?,
                 invitee: row.get(2)?,
                 has_registered: row.get(3)?,
@@ -231,10 +342,11 @@ pub trait Invitations: Sql {
     }
 
     /// Records that the inviter and the invitee of a used invitation need no further roster changes.
-    async fn invitation_finish(&self, id: &str) -> Result<(), Error> {
+    async fn invitation_finish(&self, pending: &PendingContact) -> Result<(), Error> {
         let sql =
-            "UPDATE invitation SET state = 3, contact = NULL WHERE id = $1 AND contact IS NOT NULL";
-        self.execute(statement!(sql, id)).await.map(drop)
+            "UPDATE invitation SET state = 3, contact = NULL WHERE id IN ($1, $2) AND contact = $3";
+        let query = statement!(sql, pending.id, pending.use_id(), pending.invitee);
+        self.execute(query).await.map(drop)
     }
 
     /// Deletes up to `limit` invitations that expired before a time, except pending ones. Returns their number.

@@ -111,7 +111,7 @@ pub use hooks::{CompleteEvents, HookBacklog, HookCursor, HookEvent, HookEventHea
 pub use idempotency::{Attempt, EarlierAttempt, Idempotency};
 pub use imports::{ImportMark, ImportPlace, Imports, NO_OWNER};
 pub use invitations::{
-    InvitationKind, InvitationRecord, InvitationTerms, Invitations, PendingContact,
+    InvitationKind, InvitationLimit, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
 pub use location::Location;
 pub use maintenance::{

@@ -206,9 +206,12 @@ pub(crate) fn stanza_error(error: &Error) -> StanzaError {
         Error::NotAllowed => StanzaError::new(StanzaCondition::Forbidden),
         Error::TooMany(_) => StanzaError::over("invitations").kind(ErrorType::Wait),
         Error::NameTaken | Error::NameHasRights => StanzaError::new(StanzaCondition::Conflict),
-        Error::BadName | Error::ShortPassword(_) | Error::BadPassword(_) => {
-            StanzaError::new(StanzaCondition::NotAcceptable)
-        }
+        Error::Upgrading => StanzaError::new(StanzaCondition::FeatureNotImplemented),
+        Error::BadName
+        | Error::ShortPassword(_)
+        | Error::BadPassword(_)
+        | Error::BadUses(_)
+        | Error::BadValidity(_) => StanzaError::new(StanzaCondition::NotAcceptable),
         Error::Filtered(error) => return error.clone(),
         Error::Account(error) => return crate::register::failure(error),
     };

@@ -374,6 +374,8 @@ namespaces! {
     EIDER_REPORT = "urn:eider:report:0";
     /// Eider's own: a room's message that somebody has joined or left
     EIDER_MEMBERSHIP = "urn:eider:membership:0";
+    /// Eider's own: the notice that somebody has created an account with the user's invitation
+    EIDER_INVITATION = "urn:eider:invitation:0";
     /// The user's state in a conversation
     EIDER_CONVERSATIONS = "urn:eider:conversations:0";
     /// Tigase's extension of XEP-0357

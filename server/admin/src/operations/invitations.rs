@@ -11,7 +11,7 @@ use eider_core::account::changes::{Account, Mark};
 use eider_core::account::invitations::{Error, Invitations, Kind, NewInvitation};
 use eider_net::access::Policy;
 use eider_net::access::grants::{GrantProblem, Grants, Rights};
-use eider_storage::{InvitationRecord, InvitationTerms};
+use eider_storage::{AccountId, InvitationRecord, InvitationTerms};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -51,8 +51,10 @@ inputs! {
         /// The names of shared groups that the new accounts join. This needs `groups:write`.
         #[serde(default)]
         pub groups: Vec<String>,
-        /// How many accounts it can create; by default, one. More than one excludes `name` and `from`.
+        /// How many accounts it can create; by default, one. More than one excludes `name`.
         pub uses: Option<u32>,
+        /// The address of a room into which `from` also invites. This needs `rooms:write` and a running server.
+        pub room: Option<String>,
         /// A note that only administrators see.
         pub note: Option<String>,
     }
@@ -122,6 +124,38 @@ impl InvitationCreate {
         Ok(())
     }
 
+    /// The id of the room, if the inviter may invite into it.
+    async fn room_id(
+        &self,
+        context: &Context,
+        inviter: Option<&BareJid>,
+    ) -> Result<Option<AccountId>, Failure> {
+        let Some(room) = &self.room else {
+            return Ok(None);
+        };
+        let Some(inviter) = inviter else {
+            let what = "an invitation into a room needs an inviter";
+            return Err(Failure::usage(what).hint("name one of the room's owners with --from"));
+        };
+        if !context.caller.has_scope("rooms:write") {
+            let what = "an invitation into a room requires the scope rooms:write";
+            return Err(Failure::new(FailureKind::Forbidden, what));
+        }
+        // Only the running group chat service knows who may invite.
+        context.live()?;
+
+        let invitations = context.commands.invitations(context.config.clone());
+        match invitations.check_room(inviter, room).await {
+            Ok(id) => Ok(Some(id)),
+            Err(Error::NotAllowed) => {
+                let what = format!("{inviter} may not invite into {room}");
+                let hint = "choose a room of the inviter's host, of which she is an owner, an admin or a member who may invite";
+                Err(Failure::new(FailureKind::Failed, what).hint(hint))
+            }
+            Err(error) => Err(failure(error)),
+        }
+    }
+
     /// Validates and returns the invitation's groups, number of uses and note.
     async fn terms(&self, context: &Context, host: &str) -> Result<InvitationTerms, Failure> {
         let uses = self.uses.unwrap_or(1);
@@ -132,11 +166,9 @@ impl InvitationCreate {
             );
             return Err(Failure::usage(what));
         }
-        if uses > 1 && (self.name.is_some() || self.from.is_some()) {
-            let what = "an invitation for several people cannot have a user name or an inviter";
-            return Err(
-                Failure::new(FailureKind::Usage, what).hint("to make them contacts, use a group")
-            );
+        if uses > 1 && self.name.is_some() {
+            let what = "an invitation for several people cannot have a user name";
+            return Err(Failure::usage(what));
         }
         if note.as_ref().is_some_and(|note| {
             note.chars().count() > NOTE_CHARACTERS || note.contains(char::is_control)
@@ -166,7 +198,7 @@ impl Operation for InvitationCreate {
         .needs(Needs::Database)
         .title("Create invitation");
     concerns!(host, from);
-    audit!(host, name, from, valid_seconds, groups, uses);
+    audit!(host, name, from, valid_seconds, groups, uses, room);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (commands, config) = (&context.commands, &context.config);
@@ -188,7 +220,8 @@ impl Operation for InvitationCreate {
             );
             return Err(Failure::new(FailureKind::Forbidden, what).hint("choose another name"));
         }
-        let terms = self.terms(context, &host).await?;
+        let mut terms = self.terms(context, &host).await?;
+        terms.room = self.room_id(context, inviter.as_ref()).await?;
         // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
         let is_contact =
             self.name.is_none() && self.groups.is_empty() && own_host == Some(host.as_str());
@@ -204,7 +237,11 @@ impl Operation for InvitationCreate {
             creator: creator(context).await?,
             valid_for: validity(self.valid_seconds)?,
         };
-        commands.create_invitation(config.clone(), new, terms).await
+        let mut created = commands
+            .create_invitation(config.clone(), new, terms)
+            .await?;
+        created.info.room = self.room;
+        Ok(created)
     }
 }
 
@@ -264,7 +301,8 @@ impl Operation for InvitationList {
                 hash_map::Entry::Vacant(new) => new.insert(Rights::of(storage, creator).await?),
             };
             let lapse = grants.check_link(rights, &record, now);
-            infos.push(info(record, lapse.err()));
+            let room = room_address(context, &record).await?;
+            infos.push(info(record, lapse.err(), room));
         }
         Ok(infos)
     }
@@ -343,6 +381,8 @@ pub struct InvitationInfo {
     /// The names of the shared groups that new accounts join.
     #[serde(default)]
     pub groups: Vec<String>,
+    /// The address of the room into which it also invites, unless that has been destroyed.
+    pub room: Option<String>,
     /// How often it can still be used.
     #[serde(default)]
     pub uses: u32,
@@ -382,16 +422,20 @@ impl Commands {
         BareJid::parse(&info.account).map_err(|e| Failure::new(FailureKind::Usage, e.to_string()))
     }
 
+    /// `Invitations` has no state, and is built here because the server may be stopped. Its configuration never changes.
+    fn invitations(&self, config: Arc<Config>) -> Invitations {
+        let policy = Arc::new(Policy::new(&config));
+        let (_, config) = watch::channel(config);
+        Invitations::new(config, self.storage.clone(), self.accounts(), policy)
+    }
+
     async fn create_invitation(
         &self,
         config: Arc<Config>,
         new: NewInvitation<'_>,
         terms: InvitationTerms,
     ) -> Result<Created, Failure> {
-        // `Invitations` has no state, and is built here because the server may be stopped. Its configuration never changes.
-        let policy = Arc::new(Policy::new(&config));
-        let (_, config) = watch::channel(config);
-        let invitations = Invitations::new(config, self.storage.clone(), self.accounts(), policy);
+        let invitations = self.invitations(config);
         let created = invitations.create_with(new, terms).await.map_err(failure)?;
         Ok(Created {
             info: InvitationInfo {
@@ -404,6 +448,7 @@ impl Commands {
                 paused: None,
                 expires: date(created.expires),
                 groups: created.terms.groups,
+                room: None,
                 uses: created.terms.extra_uses + 1,
                 note: created.terms.note,
                 cursor: None,
@@ -469,7 +514,28 @@ fn kind_name(kind: Kind) -> String {
     name.to_owned()
 }
 
-fn info(record: InvitationRecord, lapse: Option<GrantProblem>) -> InvitationInfo {
+/// An invitation's room always belongs to the inviter's host.
+async fn room_address(
+    context: &Context,
+    record: &InvitationRecord,
+) -> Result<Option<String>, Failure> {
+    let inviter = record
+        .inviter
+        .as_deref()
+        .and_then(|jid| jid.split_once('@'));
+    let host = inviter.and_then(|(_, host)| context.config.host(host));
+    let (Some(host), Some(id)) = (host, record.terms.room) else {
+        return Ok(None);
+    };
+    let room = context.storage().room_get(id).await?;
+    Ok(room.map(|room| format!("{}@{}", room.name, host.rooms_domain())))
+}
+
+fn info(
+    record: InvitationRecord,
+    lapse: Option<GrantProblem>,
+    room: Option<String>,
+) -> InvitationInfo {
     InvitationInfo {
         cursor: Some(cursor(record.created_at, &record.id)),
         id: record.id,
@@ -481,6 +547,7 @@ fn info(record: InvitationRecord, lapse: Option<GrantProblem>) -> InvitationInfo
         paused: lapse.map(|lapse| lapse.to_string()),
         expires: date(record.expires_at),
         groups: record.terms.groups,
+        room,
         uses: record.terms.extra_uses + 1,
         note: record.terms.note,
     }

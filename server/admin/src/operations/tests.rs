@@ -90,6 +90,7 @@ client-list {"request":"client","account":"a@one.example","revoke":null}
 client-revoke {"request":"client","account":"a@one.example","revoke":"1"}
 push-test {"request":"push","account":"a@one.example"}
 invitation-create {"request":"invitation","wanted":"create","host":"one.example","name":"b","from":"a@one.example","valid_seconds":5,"groups":[]}
+invitation-create {"request":"invitation","wanted":"create","from":"a@one.example","groups":[],"uses":5,"room":"r@conference.one.example"}
 invitation-reset {"request":"invitation","wanted":"reset","account":"a@one.example","valid_seconds":5}
 invitation-list {"request":"invitation","wanted":"list","host":"one.example","limit":5}
 invitation-revoke {"request":"invitation","wanted":"revoke","id":"1"}

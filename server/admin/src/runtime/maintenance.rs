@@ -153,7 +153,7 @@ async fn clean(storage: &dyn Storage, config: &Config, pace: &Pace, cursor: &mut
             "pubsub_items",
             rows_or_warn("deleting expired pubsub items", expired),
         );
-        let swept = sweep_invitations(storage, now).await;
+        let swept = sweep_invitations(storage, config, now).await;
         deleted.insert(
             "invitations",
             rows_or_warn("deleting expired invitations", swept),
@@ -280,9 +280,15 @@ async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Err
     until_done(|| storage.sweep(before)).await
 }
 
-/// Deletes invitations a day after their expiry. A client that has presented its token in time may still be registering.
-async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
-    let before = now.minus_seconds(86_400);
+/// Deletes invitations at least a day after their expiry, because a client that has presented its token in time may still be
+/// registering. A used one counts against its inviter's limit for `invitations.valid_hours`, even if it has expired earlier.
+async fn sweep_invitations(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Timestamp,
+) -> Result<u64, Error> {
+    let hours = config.invitations.valid_hours.max(24);
+    let before = now.minus_seconds(u64::from(hours) * 3_600);
     let cause = Cause::Rule("the invitation's expiry");
     until_done(|| storage.invitation_sweep(before, ROWS_PER_STEP, cause)).await
 }

@@ -299,6 +299,13 @@ impl Router {
 }
 
 impl Actor for Router {
+    fn send_notice<'a>(&'a self, stanza: &'a Stanza) -> BoxFuture<'a, Result<(), StanzaError>> {
+        Box::pin(async move {
+            let to = stanza.to().ok_or_else(forbidden)?;
+            self.post.send_notice(stanza, to).await
+        })
+    }
+
     /// Sends a stanza as `sender`, and returns the error that the sender would get. `repeated` is set if the same message may
     /// already have been sent since that time, and turns on duplicate detection.
     fn act<'a>(

@@ -22,6 +22,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
             Some(name) => format!("{name}@{}", one.host),
             None => format!("Any name at {}", one.host),
         };
+        let groups: Vec<String> = one.groups.iter().chain(&one.room).cloned().collect();
         let fixed = [("id", one.id.as_str()), ("host", one.host.as_str())];
         [
             text(invitee).note(one.note.as_ref().unwrap_or(&one.id)),
@@ -29,7 +30,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
                 Some(reason) => cell::badge(Tone::Bad, "Paused").note(reason),
                 None => text(format::label(&one.kind)),
             },
-            text(one.groups.join(", ")),
+            text(groups.join(", ")),
             cell::number(one.uses),
             cell::optional(one.inviter.clone()),
             cell::optional(one.created_by.clone()),

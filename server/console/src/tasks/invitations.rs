@@ -55,7 +55,6 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             fields.push(field.optional().help(help));
         }
     }
-    let single = "Only for a link for one person.";
     fields.extend([
         Field::new("note", "Note", "")
             .optional()
@@ -66,11 +65,15 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
         ),
         Field::new("name", "Fixed user name", "")
             .optional()
-            .help(single)
+            .help("Only for a link for one person.")
             .advanced(),
         Field::new("from", "User who becomes their contact", "")
             .optional()
-            .help(single)
+            .help("This user is told of each new account.")
+            .advanced(),
+        Field::new("room", "Room into which that user invites them", "")
+            .optional()
+            .help("Its address. The user must have the right to invite there.")
             .advanced(),
     ]);
     let summary = format!(
@@ -124,11 +127,18 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
         valid_seconds,
         groups: groups.clone(),
         uses,
+        room: entered.optional("room"),
         note: entered.optional("note"),
     };
     let created = visit.call(invitation).await?;
     let (link, info) = (created.link.unwrap_or(created.uri), created.info);
-    let shown = json!({ "link": link, "number_of_people": info.uses, "groups": groups, "expires": info.expires });
+    let shown = json!({
+        "link": link,
+        "number_of_people": info.uses,
+        "groups": groups,
+        "room": info.room,
+        "expires": info.expires,
+    });
     let page = Page::new(
         "Invitation",
         "Send the link, or let people scan the code with a phone's camera.",

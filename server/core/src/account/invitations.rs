@@ -6,7 +6,9 @@
 //! sets a new password. The *creator* is the user, operator or API token that created the link. `Rights` and `Grants` check that
 //! the creator may still do so, each time the link is used. The *terms* are its groups, room, number of uses and note.
 
+mod finishing;
 mod newcomer;
+mod own;
 mod rooms;
 pub(crate) mod token;
 
@@ -22,22 +24,22 @@ use eider_net::access::grants::{GrantProblem, Grants, Rights};
 use eider_net::access::{Policy, Subject};
 pub use eider_storage::InvitationKind as Kind;
 use eider_storage::{
-    Creator, InvitationRecord, InvitationTerms, PendingContact, Profile, Storage, Timestamp,
+    Creator, InvitationLimit, InvitationRecord, InvitationTerms, PendingContact, Profile, Storage,
+    Timestamp,
 };
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
+pub use self::finishing::NoticeSender;
 use self::newcomer::Newcomer;
+pub use self::own::{Allowance, LinkRequest};
 use crate::account::changes::{self, Account, AccountChanges, Change, Mark};
 use crate::account::profile;
+use crate::peers::FeatureLevel;
 
 /// The creator of the link that a new server prints for its first account.
 pub const FIRST_LINK_CREATOR: &str = "first start";
-/// How often the server retries making an inviter and an invitee contacts, if that failed at registration.
-const RETRY_INTERVAL: Duration = Duration::from_secs(30);
-/// The maximum number of invitations in one retry.
-const RETRY_BATCH: u32 = 500;
 /// How long after a sign-up a repetition of its form is recognised.
 const RECENT_SECONDS: u64 = 600;
 
@@ -94,8 +96,21 @@ pub enum Error {
     Invalid,
     #[error("this host does not allow the invitation")]
     NotAllowed,
-    #[error("the limit of {0} invitations is reached; try again when one of them has expired")]
+    #[error(
+        "this would exceed the limit of {0} invitations; try again when one of them has expired"
+    )]
     TooMany(u32),
+    /// The number of uses is not between 1 and this maximum.
+    #[error("the number of people must be between 1 and {0}")]
+    BadUses(u32),
+    /// The validity is not between one hour and this maximum.
+    #[error("the validity must be between 1 and {0} hours")]
+    BadValidity(u32),
+    /// An older member would end the link at its first use.
+    #[error(
+        "a link for several people cannot have an inviter until all cluster members are upgraded"
+    )]
+    Upgrading,
     /// The name is not a valid localpart.
     #[error("this is not a valid user name")]
     BadName,
@@ -132,6 +147,8 @@ pub struct Invitations {
     storage: Arc<dyn Storage>,
     changes: AccountChanges,
     policy: Arc<Policy>,
+    /// `None` for a command, which only creates invitations.
+    notices: Option<NoticeSender>,
 }
 
 impl Invitations {
@@ -147,6 +164,7 @@ impl Invitations {
             storage,
             changes,
             policy,
+            notices: None,
         }
     }
 
@@ -185,51 +203,6 @@ impl Invitations {
         matches!(mark, Ok(Some(_)))
     }
 
-    /// Creates a contact invitation for an authenticated user. `room` is the address of a room that it also invites into.
-    ///
-    /// # Errors
-    /// If the user may not invite or has reached the limit, or if the database fails.
-    pub async fn invite(
-        &self,
-        inviter: &BareJid,
-        address: Option<IpAddr>,
-        room: Option<&str>,
-    ) -> Result<Invitation, Error> {
-        if !self.may_invite(inviter, address).await {
-            return Err(Error::NotAllowed);
-        }
-
-        let mut terms = InvitationTerms::default();
-        if let Some(room) = room {
-            terms.room = Some(self.check_room(inviter, room).await?);
-        }
-
-        let is_admin = self.may_manage(inviter.domain(), inviter, address);
-        let limit = if is_admin {
-            u32::MAX
-        } else {
-            self.config().invitations.per_account
-        };
-        // Every invitation ends with its inviter's account. If only administrators may invite, the creator is stored with its
-        // account id, so that the invitation also ends when the inviter stops being one.
-        let creator =
-            if !is_admin || inviters(&self.config(), inviter.domain()) == Inviters::Accounts {
-                Creator::named(inviter.as_str())
-            } else {
-                let id = changes::id(&*self.storage, &Account::of(inviter)).await?;
-                Creator::account(inviter.as_str(), id)
-            };
-        let new = NewInvitation {
-            creator,
-            kind: Kind::Contact,
-            host: inviter.domain(),
-            name: None,
-            inviter: Some(inviter),
-            valid_for: None,
-        };
-        self.store(new, terms, limit).await
-    }
-
     /// Creates an invitation for an administrator. A password reset link replaces the account's earlier one.
     ///
     /// # Errors
@@ -247,18 +220,21 @@ impl Invitations {
         new: NewInvitation<'_>,
         terms: InvitationTerms,
     ) -> Result<Invitation, Error> {
-        self.store(new, terms, u32::MAX).await
+        self.store(new, terms, InvitationLimit::NONE).await
     }
 
     async fn store(
         &self,
         new: NewInvitation<'_>,
         terms: InvitationTerms,
-        limit: u32,
+        limit: InvitationLimit,
     ) -> Result<Invitation, Error> {
         let config = self.config();
         if !is_enabled(&config, new.host, new.kind) {
             return Err(Error::NotAllowed);
+        }
+        if terms.extra_uses > 0 && new.inviter.is_some() && !self.supports_several_invitees() {
+            return Err(Error::Upgrading);
         }
         let named = new.name.map(|name| address(name, new.host)).transpose()?;
         if let Some(named) = &named {
@@ -305,11 +281,16 @@ impl Invitations {
             _ => {}
         }
         if !self.storage.invitation_add(&record, limit).await? {
-            return Err(Error::TooMany(limit));
+            return Err(Error::TooMany(limit.places));
         }
         let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
         tracing::info!(id, ?kind, inviter, "invitation created");
         Ok(with_token(&config, record, &token))
+    }
+
+    /// Whether a link with an inviter may have several uses.
+    fn supports_several_invitees(&self) -> bool {
+        self.changes.sessions.peers.all_support(FeatureLevel::V0_6)
     }
 
     /// Checks the name that an administrator has chosen for an invitee.
@@ -466,7 +447,7 @@ impl Invitations {
                 has_registered: true,
                 room: terms.room,
             };
-            self.changes.presence.finish_invitation(&pending).await;
+            self.finish(&pending).await;
         }
         Ok(jid)
     }
@@ -497,21 +478,6 @@ impl Invitations {
             .ok()
             .flatten()
             .is_some_and(|account| account.created_at > since)
-    }
-
-    /// Makes inviters and invitees contacts if a crash or an outage has prevented that. It runs until it is dropped.
-    pub async fn finish_pending(&self) {
-        loop {
-            match self.storage.invitation_pending(RETRY_BATCH).await {
-                Ok(invitations) => {
-                    for pending in &invitations {
-                        self.changes.presence.finish_invitation(pending).await;
-                    }
-                }
-                Err(error) => tracing::debug!(%error, "cannot read the used invitations"),
-            }
-            tokio::time::sleep(RETRY_INTERVAL).await;
-        }
     }
 
     /// Whether an invitation holds this name for its invitee (XEP-0401 §6.2).

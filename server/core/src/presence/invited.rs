@@ -76,13 +76,20 @@ impl Presence {
     /// members.
     fn finish_later(self: &Arc<Self>, pending: PendingContact) {
         let this = self.clone();
-        tasks::spawn(async move { this.finish_invitation(&pending).await });
+        tasks::spawn(async move {
+            let nothing = Box::pin(std::future::ready(Some(())));
+            this.finish_invitation(&pending, nothing).await;
+        });
     }
 
-    /// Changes the rosters for a used invitation. If that fails, the invitation stays pending.
-    pub async fn finish_invitation(self: &Arc<Self>, pending: &PendingContact) {
-        let is_done = self.connect(pending).await.is_some()
-            && self.storage.invitation_finish(&pending.id).await.is_ok();
+    /// Changes the rosters for a used invitation, and then runs `last_step`. If either fails, the invitation stays pending.
+    pub(crate) async fn finish_invitation(
+        self: &Arc<Self>,
+        pending: &PendingContact,
+        last_step: BoxFuture<'_, Option<()>>,
+    ) {
+        let is_done = self.connect(pending, last_step).await.is_some()
+            && self.storage.invitation_finish(pending).await.is_ok();
         if !is_done {
             let (inviter, invitee) = (&pending.inviter, &pending.invitee);
             tracing::warn!(
@@ -95,7 +102,11 @@ impl Presence {
 
     /// Makes the inviter and the invitee contacts, and invites into the link's room. Returns `None` if the database or another
     /// member has failed.
-    async fn connect(self: &Arc<Self>, pending: &PendingContact) -> Option<()> {
+    async fn connect(
+        self: &Arc<Self>,
+        pending: &PendingContact,
+        last_step: BoxFuture<'_, Option<()>>,
+    ) -> Option<()> {
         let inviter = BareJid::parse(&pending.inviter).ok()?;
         let invitee = BareJid::parse(&pending.invitee).ok()?;
         if pending.has_registered {
@@ -114,7 +125,7 @@ impl Presence {
             let rooms = self.room_service()?;
             rooms.invite_by_link(room, &inviter, &invitee).await?;
         }
-        Some(())
+        last_step.await
     }
 
     async fn make_contacts(self: &Arc<Self>, one: &BareJid, other: &BareJid) -> Option<bool> {

@@ -4,8 +4,8 @@
 //! account to reset. `inviter` is the JID that becomes a contact of the invitee, if any.
 //!
 //! `state` is 0 while the invitation has uses left, and `extra_uses` counts those after the next one. If there is an inviter, the
-//! state becomes 1 after a registration, or 2 after a subscription request, and `contact` gets the invitee's JID. It becomes 3
-//! once both are in each other's rosters, or directly after the last use if there is no inviter.
+//! state becomes 1 if the last use is a registration, or 2 if it is a subscription request, and `contact` gets the invitee's JID.
+//! It becomes 3 once both are in each other's rosters, or directly after the last use if there is no inviter.
 //!
 //! `usable!()` is the SQL condition that the state is 0 and `account` is not disabled. It does not check the expiry, because
 //! XEP-0445 §4 checks that only when the token is presented.
@@ -16,10 +16,13 @@ use super::accounts::{create, create_within, set_keys};
 use super::pool::PooledConnection;
 use super::{Postgres, get, hooks};
 use crate::groups::MARK_ACCOUNT;
-use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
+use crate::invitations::{
+    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, places_taken,
+    usable, use_row_id,
+};
 use crate::{
-    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationRecord, Invitations,
-    Timestamp, Trust,
+    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationLimit, InvitationRecord,
+    Invitations, Timestamp, Trust,
 };
 
 /// Locks the account to serialise changes to its invitations. Removing an account also locks it before its invitations.
@@ -29,21 +32,22 @@ async fn lock(pooled: &mut PooledConnection, account: AccountId) -> Result<(), E
     pooled.execute(statement).await.map(drop)
 }
 
-/// Stores an invitation, unless its account already has `limit` unexpired ones. Used ones count too, but password resets do not.
-/// The lock keeps concurrent calls from exceeding the limit together.
+/// Stores an invitation, unless it would exceed its inviter's limit. The lock keeps concurrent calls from exceeding it together.
 async fn add(
     pooled: &mut PooledConnection,
     new: &InvitationRecord,
-    limit: u32,
+    limit: InvitationLimit,
 ) -> Result<bool, Error> {
     if let Some(account) = new.account {
         lock(pooled, account).await?;
     }
-    let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-                   created_by, creator_account, creator_token, room)
-               SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11, $12, $13, $14, $15
-               WHERE (SELECT count(*) FROM invitation WHERE account = $5 AND kind <> 2 AND expires_at > $7) < $9
-               RETURNING id";
+    let sql = concat!(
+        "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
+             created_by, creator_account, creator_token, room)
+         SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11, $12, $13, $14, $15 WHERE (",
+        places_taken!("$5", "$7", "$16"),
+        ") + $10 < $9 RETURNING id"
+    );
     let creator = new.creator.as_ref();
     let statement = sqlx::query(sql)
         .bind(&new.id)
@@ -54,13 +58,14 @@ async fn add(
         .bind(&new.inviter)
         .bind(new.created_at.0)
         .bind(new.expires_at.0)
-        .bind(i64::from(limit))
+        .bind(i64::from(limit.places))
         .bind(i64::from(new.terms.extra_uses))
         .bind(&new.terms.note)
         .bind(creator.map(|creator| creator.name.as_str()))
         .bind(creator.and_then(|creator| creator.account).map(|id| id.0))
         .bind(creator.and_then(|creator| creator.token.as_deref()))
-        .bind(new.terms.room.map(|room| room.0));
+        .bind(new.terms.room.map(|room| room.0))
+        .bind(limit.used_since.0);
     if pooled.optional(statement).await?.is_none() {
         return Ok(false);
     }
@@ -81,12 +86,16 @@ async fn register(
     now: Timestamp,
     accounts_max: Option<u32>,
 ) -> Result<bool, Error> {
+    // A use row refers to the inviter. Her removal locks her account before her invitations, so this must do the same.
+    let inviter = "SELECT 1 FROM account WHERE id = (SELECT account FROM invitation WHERE id = $1) FOR KEY SHARE";
+    pooled.execute(sqlx::query(inviter).bind(id)).await?;
+
     // All expressions see the row as it was before the update. If the invitation has a `localpart`, only that name may register.
     // `inherited_trust!()` selects the inviter's trust, which says whether the spam limits for new accounts apply.
     let sql = concat!(
         "UPDATE invitation SET state = CASE WHEN extra_uses > 0 THEN 0 WHEN inviter IS NULL THEN 3 ELSE 1 END,
          extra_uses = greatest(extra_uses - 1, 0),
-         contact = CASE WHEN inviter IS NOT NULL THEN $3 || '@' || $2 END
+         contact = CASE WHEN inviter IS NOT NULL AND extra_uses = 0 THEN $3 || '@' || $2 END
          WHERE id = $1 AND kind <> 2 AND host = $2 AND coalesce(localpart, $3) = $3 AND ",
         usable!(),
         " RETURNING ",
@@ -103,6 +112,11 @@ async fn register(
     };
     let statement = create(host, localpart, credentials, &origin, now);
     let account = create_within(pooled, statement, host, accounts_max).await?;
+    let invitee = format!("{localpart}@{host}");
+    let use_row = sqlx::query(ADD_REGISTRATION)
+        .bind(id)
+        .bind(use_row_id(id, &invitee));
+    pooled.execute(use_row.bind(invitee)).await?;
     let inherit = sqlx::query(INHERIT_POLICY).bind(id).bind(account.0);
     pooled.execute(inherit).await?;
     // The lock keeps the groups from being renamed or removed meanwhile.
@@ -141,7 +155,11 @@ async fn reset(
 
 #[async_trait]
 impl Invitations for Postgres {
-    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+    async fn invitation_add(
+        &self,
+        new: &InvitationRecord,
+        limit: InvitationLimit,
+    ) -> Result<bool, Error> {
         let mut pooled = self.begin().await?;
         let result = add(&mut pooled, new, limit).await;
         pooled.end(result).await

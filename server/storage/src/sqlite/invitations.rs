@@ -12,21 +12,30 @@ use super::sql::numbered;
 use super::{Sqlite, execute, hooks, optional};
 use crate::codec::encode_credentials;
 use crate::groups::MARK_ACCOUNT;
-use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
+use crate::invitations::{
+    ADD_GROUP, ADD_REGISTRATION, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, places_taken,
+    usable, use_row_id,
+};
 use crate::{
-    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationRecord, Invitations,
-    Timestamp, Trust,
+    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationLimit, InvitationRecord,
+    Invitations, Timestamp, Trust,
 };
 
 #[async_trait]
 impl Invitations for Sqlite {
-    async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
+    async fn invitation_add(
+        &self,
+        new: &InvitationRecord,
+        limit: InvitationLimit,
+    ) -> Result<bool, Error> {
         let new = new.clone();
-        // Nothing is inserted if the inviter already has `limit` unexpired invitations, including used ones.
-        let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-                       created_by, creator_account, creator_token, room)
-                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14, ?15
-                   WHERE (SELECT count(*) FROM invitation WHERE account = ?5 AND kind <> 2 AND expires_at > ?7) < ?9";
+        let sql = concat!(
+            "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
+                 created_by, creator_account, creator_token, room)
+             SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14, ?15 WHERE (",
+            places_taken!("?5", "?7", "?16"),
+            ") + ?10 < ?9"
+        );
         self.write(move |connection| {
             let creator = new.creator.as_ref();
             let values = params![
@@ -38,13 +47,14 @@ impl Invitations for Sqlite {
                 new.inviter,
                 new.created_at.0,
                 new.expires_at.0,
-                limit,
+                limit.places,
                 new.terms.extra_uses,
                 new.terms.note,
                 creator.map(|creator| &creator.name),
                 creator.and_then(|creator| creator.account).map(|id| id.0),
                 creator.and_then(|creator| creator.token.as_ref()),
-                new.terms.room.map(|room| room.0)
+                new.terms.room.map(|room| room.0),
+                limit.used_since.0
             ];
             if execute(connection, sql, values)? == 0 {
                 return Ok(false);
@@ -77,7 +87,7 @@ impl Invitations for Sqlite {
         let sql = concat!(
             "UPDATE invitation SET state = CASE WHEN extra_uses > 0 THEN 0 WHEN inviter IS NULL THEN 3 ELSE 1 END,
              extra_uses = max(extra_uses - 1, 0),
-             contact = CASE WHEN inviter IS NOT NULL THEN ?3 || '@' || ?2 END
+             contact = CASE WHEN inviter IS NOT NULL AND extra_uses = 0 THEN ?3 || '@' || ?2 END
              WHERE id = ?1 AND kind <> 2 AND host = ?2 AND coalesce(localpart, ?3) = ?3 AND ",
             usable!(),
             " RETURNING ",
@@ -100,6 +110,13 @@ impl Invitations for Sqlite {
                 &origin,
                 now,
                 accounts_max,
+            )?;
+            let invitee = format!("{localpart}@{host}");
+            let use_row = use_row_id(&id, &invitee);
+            execute(
+                connection,
+                &numbered(ADD_REGISTRATION),
+                [&id, &use_row, &invitee],
             )?;
             // The inviter's contact policy applies too, or she could escape it by inviting herself.
             execute(

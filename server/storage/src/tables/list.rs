@@ -263,7 +263,8 @@ pub const TABLES: &[Table] = &[
     admin::CONSOLE_LOGOUT,
     admin::AUDIT_ENTRY,
     // Invitations and password reset links. `id` is a hash of the token. `account` is the inviter, or the account whose password
-    // may be reset. `contact` has used the invitation, but is not the inviter's contact yet.
+    // may be reset. `contact` has used the invitation, but is not the inviter's contact yet. `invitations.rs` explains
+    // the additional rows of a link for several people.
     Table {
         name: "invitation",
         key: 1,

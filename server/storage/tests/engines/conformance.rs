@@ -204,6 +204,7 @@ macro_rules! conformance {
             invitations::an_invitation_creates_one_account, invitations::an_invitation_can_fix_the_name,
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_link_is_deleted_with_its_creator, invitations::an_invitee_inherits_the_contact_policy,
+            invitations::each_use_of_a_link_is_pending_by_itself, invitations::each_person_of_a_link_counts_against_the_limit,
             invitations::a_token_works_once_and_only_for_its_purpose,
             imports::imported_history_precedes_live_rows, imports::import_marks_are_removed_with_their_owner,
             idempotency::a_key_belongs_to_its_first_attempt, idempotency::old_idempotency_keys_are_deleted,

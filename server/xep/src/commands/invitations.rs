@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use eider_config::Feature;
-use eider_core::account::invitations::{Error, Invitation, Invitations, Kind, NewInvitation};
+use eider_core::account::invitations::{
+    Error, Invitation, Invitations, Kind, LinkRequest, NewInvitation,
+};
 use eider_core::sessions::SessionHandle;
 use eider_storage::Creator;
 use eider_xmpp::datetime;
@@ -25,6 +27,9 @@ pub(crate) const SPEC: Spec = Spec {
 };
 
 const ROOM: &str = "room";
+const USES: &str = "uses";
+const USES_MAX: &str = "uses-max";
+const VALID_HOURS: &str = "valid-hours";
 const USERNAME: &str = "username";
 const SUBSCRIPTION: &str = "roster-subscription";
 
@@ -96,12 +101,17 @@ impl Command for Invite {
     fn run<'a>(&'a self, request: &'a Request, _: &'a Form) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let address = user(request).and_then(SessionHandle::peer);
-            outcome(self.0.invite(&request.from.bare(), address, None).await)
+            outcome(
+                self.0
+                    .invite(&request.from.bare(), address, LinkRequest::default())
+                    .await,
+            )
         })
     }
 }
 
-/// Like [`Invite`], but also invites into a room. It is a separate command because clients expect no form from that one.
+/// Like [`Invite`], but also invites into a room, and can admit several people. It is a separate command because clients
+/// expect no form from that one.
 struct InviteToRoom(Arc<Invitations>);
 
 impl Command for InviteToRoom {
@@ -121,7 +131,34 @@ impl Command for InviteToRoom {
         let room = Field::new(ROOM, FieldKind::JidSingle)
             .label("Address of the group chat")
             .required();
-        Some(Form::new(FormKind::Form).title(self.name()).with(room))
+        let uses = Field::new(USES, FieldKind::TextSingle)
+            .label("Number of people")
+            .value("1");
+        Some(
+            Form::new(FormKind::Form)
+                .title(self.name())
+                .with(room)
+                .with(uses),
+        )
+    }
+
+    fn prefill<'a>(&'a self, request: &'a Request, form: Form) -> BoxFuture<'a, Form> {
+        Box::pin(async move {
+            let hours = Field::new(VALID_HOURS, FieldKind::TextSingle)
+                .label("Hours for which the link is valid")
+                .value(request.config.invitations.valid_hours.to_string());
+            let form = form.with(hours);
+
+            let inviter = request.from.bare();
+            let address = user(request).and_then(SessionHandle::peer);
+            // The limit is only a hint here. It is checked when the form is submitted.
+            match self.0.allowance(&inviter, address).await {
+                Ok(allowance) => form.with(
+                    Field::new(USES_MAX, FieldKind::Hidden).value(allowance.uses.to_string()),
+                ),
+                Err(_) => form,
+            }
+        })
     }
 
     fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome> {
@@ -132,8 +169,12 @@ impl Command for InviteToRoom {
 
             let inviter = request.from.bare();
             let address = user(request).and_then(SessionHandle::peer);
-            let room = form.value(ROOM).unwrap_or_default().trim();
-            outcome(self.0.invite(&inviter, address, Some(room)).await)
+            let link = LinkRequest {
+                room: Some(form.value(ROOM).unwrap_or_default().trim()),
+                uses: form.value(USES).unwrap_or_default(),
+                valid_hours: form.value(VALID_HOURS).unwrap_or_default(),
+            };
+            outcome(self.0.invite(&inviter, address, link).await)
         })
     }
 }

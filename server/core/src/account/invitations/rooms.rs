@@ -19,12 +19,11 @@ impl Invitations {
         }
     }
 
+    /// The id of a room that an account may include in an invitation.
+    ///
+    /// # Errors
     /// A room that does not exist gets the same error as somebody else's, so that hidden rooms stay hidden.
-    pub(super) async fn check_room(
-        &self,
-        inviter: &BareJid,
-        room: &str,
-    ) -> Result<AccountId, Error> {
+    pub async fn check_room(&self, inviter: &BareJid, room: &str) -> Result<AccountId, Error> {
         let jid = BareJid::parse(room).map_err(|_| Error::NotAllowed)?;
         let rooms = self.rooms(inviter).await?;
         let found = rooms.iter().find(|room| room.jid == jid);

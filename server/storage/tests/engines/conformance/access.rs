@@ -2,7 +2,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ApiToken, AuditEntry, Cause, Error, InvitationRecord};
+use eider_storage::{ApiToken, AuditEntry, Cause, Error, InvitationLimit, InvitationRecord};
 
 use super::*;
 
@@ -167,7 +167,9 @@ pub async fn grants_that_name_an_account_are_revoked(bench: &mut Bench) {
             localpart: Some("anna".into()),
             ..invitations::invitation(host, inviter)
         };
-        s.invitation_add(&named, 9).await.unwrap();
+        s.invitation_add(&named, InvitationLimit::NONE)
+            .await
+            .unwrap();
     }
     let mut revoked = s.access_revoke("one", "anna").await.unwrap();
     revoked.sort();

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use eider_storage::{
     AccountFilter, AccountId, AccountOrigin, AccountSource, Cause, ContactPolicy, DisabledBy,
-    Expect, InvitationRecord, RosterItem, StatusUpdate, Storage, StrangerAttempt, StrangerVerdict,
-    Subscription, Trust,
+    Expect, InvitationLimit, InvitationRecord, RosterItem, StatusUpdate, Storage, StrangerAttempt,
+    StrangerVerdict, Subscription, Trust,
 };
 
 use super::{Bench, NOW, account, at_second, invitations, keys};
@@ -126,7 +126,11 @@ pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
     let by_alice = invitations::invitation("bob", alice);
     for (invitation, trust) in [(by_alice, trust), (by_administrator, Trust::Trusted)] {
         let (name, keys) = (invitation.id.as_str(), keys(1));
-        assert!(s.invitation_add(&invitation, 9).await.unwrap());
+        assert!(
+            s.invitation_add(&invitation, InvitationLimit::NONE)
+                .await
+                .unwrap()
+        );
         let registered = s.invitation_register(name, (HOST, name), &keys, NOW, None, &[]);
         assert!(registered.await.unwrap());
         let shown = s.account_show(HOST, name).await.unwrap().unwrap();

@@ -7,8 +7,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    Cause, ContactPolicy, Error, InvitationTerms, RosterChange, RosterItem, SearchEntry,
-    SharedContact, SharedGroup, StatusUpdate,
+    Cause, ContactPolicy, Error, InvitationLimit, InvitationTerms, RosterChange, RosterItem,
+    SearchEntry, SharedContact, SharedGroup, StatusUpdate,
 };
 
 use super::*;
@@ -180,7 +180,9 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
         note: Some("note".into()),
         room: Some(eider_storage::AccountId(77)),
     };
-    s.invitation_add(&link, 9).await.unwrap();
+    s.invitation_add(&link, InvitationLimit::NONE)
+        .await
+        .unwrap();
     assert_eq!(s.invitation_get("link").await.unwrap(), Some(link));
     assert!(invitations::register(s, "link", "bob").await.unwrap());
     // The edit renames the group and removes alice. bob stays, because he joined after `before` was read.

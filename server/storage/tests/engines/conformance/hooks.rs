@@ -3,7 +3,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{Cause, HookBacklog, HookCursor, HookEvent};
+use eider_storage::{Cause, HookBacklog, HookCursor, HookEvent, InvitationLimit};
 
 use super::*;
 
@@ -74,7 +74,7 @@ pub async fn events_are_written_only_with_their_change(bench: &mut Bench) {
     s.account_create(host, "alice", &keys, NOW, &with("exists"))
         .await
         .unwrap_err();
-    s.invitation_add(&invitations::invitation("i", alice), 9)
+    s.invitation_add(&invitations::invitation("i", alice), InvitationLimit::NONE)
         .await
         .unwrap();
     // The second round finds neither the account nor the invitation.

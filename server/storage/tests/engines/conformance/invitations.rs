@@ -3,8 +3,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ApiToken, Cause, ContactPolicy, Creator, Error, InvitationKind, InvitationRecord,
-    PendingContact, StatusUpdate,
+    ApiToken, Cause, ContactPolicy, Creator, Error, InvitationKind, InvitationLimit,
+    InvitationRecord, InvitationTerms, PendingContact, StatusUpdate,
 };
 
 use super::*;
@@ -37,8 +37,26 @@ pub fn reset(id: &str, alice: AccountId) -> InvitationRecord {
     }
 }
 
-async fn add(s: &Arc<dyn Storage>, new: &InvitationRecord) {
-    assert!(s.invitation_add(new, u32::MAX).await.unwrap());
+/// A limit that counts no expired link.
+fn limit(places: u32) -> InvitationLimit {
+    InvitationLimit {
+        places,
+        ..InvitationLimit::NONE
+    }
+}
+
+fn for_several(id: &str, alice: AccountId, people: u32) -> InvitationRecord {
+    InvitationRecord {
+        terms: InvitationTerms {
+            extra_uses: people - 1,
+            ..InvitationTerms::default()
+        },
+        ..invitation(id, alice)
+    }
+}
+
+pub async fn add(s: &Arc<dyn Storage>, new: &InvitationRecord) {
+    assert!(s.invitation_add(new, InvitationLimit::NONE).await.unwrap());
 }
 
 pub async fn register(s: &Arc<dyn Storage>, id: &str, name: &str) -> Result<bool, Error> {
@@ -89,8 +107,11 @@ pub async fn an_invitation_creates_one_account(bench: &mut Bench) {
             .unwrap(),
         0
     );
-    assert_eq!(s.invitation_pending(9).await.unwrap(), [pending]);
-    s.invitation_finish("i").await.unwrap();
+    assert_eq!(
+        s.invitation_pending(9).await.unwrap(),
+        std::slice::from_ref(&pending)
+    );
+    s.invitation_finish(&pending).await.unwrap();
     assert_eq!(s.invitation_pending(9).await.unwrap(), []);
     assert!(!register(s, "i", "late").await.unwrap());
     assert_eq!(
@@ -148,7 +169,7 @@ pub async fn invitations_of_an_inviter_are_limited(bench: &mut Bench) {
     assert!(register(s, "used", "bob").await.unwrap());
     let tasks = (0..8).map(|n| {
         let (s, new) = (s.clone(), invitation(&format!("i{n}"), alice));
-        tokio::spawn(async move { s.invitation_add(&new, 3).await.unwrap() })
+        tokio::spawn(async move { s.invitation_add(&new, limit(3)).await.unwrap() })
     });
     let mut added = 0;
     for task in tasks.collect::<Vec<_>>() {
@@ -159,7 +180,69 @@ pub async fn invitations_of_an_inviter_are_limited(bench: &mut Bench) {
         created_at: at_second(60),
         ..invitation("later", alice)
     };
-    assert!(s.invitation_add(&later, 3).await.unwrap());
+    assert!(s.invitation_add(&later, limit(3)).await.unwrap());
+}
+
+pub async fn each_use_of_a_link_is_pending_by_itself(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    add(s, &for_several("i", alice, 4)).await;
+    assert!(s.invitation_subscribe("i", alice, "b@far").await.unwrap());
+    assert!(!s.invitation_subscribe("i", alice, "b@far").await.unwrap());
+    assert!(matches!(
+        register(s, "i", "alice").await,
+        Err(Error::Conflict(_))
+    ));
+
+    let tasks = (0..8).map(|n| {
+        let s = s.clone();
+        tokio::spawn(async move { register(&s, "i", &format!("guest{n}")).await.unwrap() })
+    });
+    let mut created = 0;
+    for task in tasks.collect::<Vec<_>>() {
+        created += u32::from(task.await.unwrap());
+    }
+    assert_eq!(created, 3);
+    assert_eq!(s.invitation_get("i").await.unwrap(), None);
+
+    let mut pending = s.invitation_pending(9).await.unwrap();
+    assert_eq!(pending.len(), 4);
+    while let Some(one) = pending.pop() {
+        assert_eq!((&*one.id, &*one.inviter), ("i", ALICE));
+        assert_eq!(one.has_registered, one.invitee != "b@far");
+        s.invitation_finish(&one).await.unwrap();
+        assert_eq!(s.invitation_pending(9).await.unwrap(), pending);
+    }
+}
+
+pub async fn each_person_of_a_link_counts_against_the_limit(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let five = InvitationLimit {
+        places: 5,
+        used_since: NOW.minus_seconds(1),
+    };
+    let left = async |limit, now| s.invitation_places_left(alice, limit, now).await.unwrap();
+    for (id, people, fits) in [("large", 6, false), ("i", 4, true), ("more", 2, false)] {
+        let link = for_several(id, alice, people);
+        assert_eq!(s.invitation_add(&link, five).await.unwrap(), fits, "{id}");
+    }
+    assert!(register(s, "i", "bob").await.unwrap());
+    assert_eq!(left(five, NOW).await, 1);
+    let own = s.invitation_list_own(alice, NOW, 9).await.unwrap();
+    assert_eq!(own, [for_several("i", alice, 3)]);
+
+    // Expiring or revoking gives only the unused places back.
+    assert_eq!(left(five, at_second(60)).await, 4);
+    assert!(s.invitation_revoke("i", None).await.unwrap());
+    assert_eq!(left(five, NOW).await, 4);
+    assert_eq!(s.invitation_pending(9).await.unwrap().len(), 1);
+    let later = InvitationRecord {
+        created_at: at_second(60),
+        ..for_several("later", alice, 5)
+    };
+    assert!(!s.invitation_add(&later, five).await.unwrap());
+    assert_eq!(left(limit(5), at_second(60)).await, 5);
 }
 
 pub async fn invitations_depend_on_their_account(bench: &mut Bench) {
@@ -220,16 +303,23 @@ pub async fn calls_of_a_stranger(
     s: &Arc<dyn Storage>,
     alice: AccountId,
     eve: AccountId,
-) -> [(&'static str, bool); 4] {
+) -> [(&'static str, bool); 6] {
     add(s, &invitation("i", alice)).await;
     add(s, &reset("r", alice)).await;
-    let has_room = s.invitation_add(&invitation("eves", eve), 1).await.unwrap();
+    let places = s.invitation_places_left(eve, limit(1), NOW).await.unwrap();
+    let listed = s.invitation_list_own(eve, NOW, 9).await.unwrap();
+    let has_room = s
+        .invitation_add(&invitation("eves", eve), limit(1))
+        .await
+        .unwrap();
     let is_reset = s.invitation_reset("r", eve, &keys(9), &[]).await.unwrap();
     let is_used = s.invitation_subscribe("i", eve, "b@far").await.unwrap();
     s.invitation_revoke_resets(eve).await.unwrap();
     let is_left = s.invitation_get("r").await.unwrap().is_some();
     [
         ("invitation_add", has_room),
+        ("invitation_places_left", places == 1),
+        ("invitation_list_own", listed.is_empty()),
         ("invitation_reset", !is_reset),
         ("invitation_subscribe", !is_used),
         ("invitation_revoke_resets", is_left),

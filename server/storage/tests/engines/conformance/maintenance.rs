@@ -2,7 +2,7 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{CommitError, Error, Expect, RosterItem, UploadLimits, VCard};
+use eider_storage::{CommitError, Error, Expect, InvitationLimit, RosterItem, UploadLimits, VCard};
 
 use super::*;
 
@@ -57,7 +57,9 @@ async fn fill_logins(s: &Arc<dyn Storage>, alice: AccountId) {
     let client = clients::client("phone", 1);
     s.client_add(alice, &client, 9).await.unwrap();
     let invitation = invitations::invitation("i", alice);
-    s.invitation_add(&invitation, 9).await.unwrap();
+    s.invitation_add(&invitation, InvitationLimit::NONE)
+        .await
+        .unwrap();
     let attempt = idempotency::attempt("token", 1, 0);
     s.idempotency_begin(&attempt, NOW).await.unwrap();
     s.captcha_attempt("a", NOW).await.unwrap();

@@ -70,7 +70,10 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("invitation_register", "by the token's hash"),
     ("invitation_reserves", "by name, for a registration"),
     ("invitation_list", "administrators only"),
-    ("invitation_revoke", "administrators only"),
+    (
+        "invitation_revoke",
+        "administrators, or by an id from invitation_list_own",
+    ),
     ("invitation_pending", "internal"),
     ("invitation_finish", "internal"),
     ("invitation_sweep", "internal"),

@@ -7,8 +7,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    Cause, Error, HOST_ACCOUNTS, HOST_UPLOADS, InvitationRecord, Report, RoomGone, StoredHostState,
-    UploadLimits,
+    Cause, Error, HOST_ACCOUNTS, HOST_UPLOADS, InvitationLimit, InvitationRecord, Report, RoomGone,
+    StoredHostState, UploadLimits,
 };
 
 use super::*;
@@ -100,7 +100,11 @@ pub async fn limits_of_a_host_hold_in_a_race(bench: &mut Bench) {
 
     // The limit on accounts also applies to an invitation, which must stay usable after the refusal.
     let invitation = invitations::invitation("i", accounts[0]);
-    assert!(s.invitation_add(&invitation, 9).await.unwrap());
+    assert!(
+        s.invitation_add(&invitation, InvitationLimit::NONE)
+            .await
+            .unwrap()
+    );
     let register = async || {
         s.invitation_register("i", (HOST, "guest"), &keys(1), NOW, Some(5), &[])
             .await
@@ -127,7 +131,7 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
             host: host.into(),
             ..invitations::invitation(host, alice)
         };
-        assert!(s.invitation_add(&invitation, 9).await.unwrap());
+        invitations::add(s, &invitation).await;
         let report = Report {
             id: host.into(),
             host: host.into(),
