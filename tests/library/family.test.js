@@ -351,6 +351,15 @@ describe("a family", { concurrency: 4 }, () => {
     assert.deepEqual(await muted(), ["stranger@example.org"]);
   });
 
+  test("a new group can have more members than anybody else may invite", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    // The limit is 60 for each minute of the clock. An address without an account becomes a member too.
+    const domain = anna.address.split("@")[1];
+    const members = Array.from({ length: 125 }, (_, n) => `pupil${n}@${domain}`);
+    const group = await anna.chat.groups.create({ name: "Year 5", members });
+    assert.equal((await anna.chat.groups.members(group)).length, members.length + 1);
+  });
+
   test("a retraction deletes the file, but not its forwarded copy", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     const status = async ({ file }) =>

@@ -9,6 +9,7 @@ mod ageing;
 mod alerts;
 mod api;
 mod archive_databases;
+mod bulk_administration;
 mod check;
 mod cloud;
 mod cluster;

@@ -170,7 +170,7 @@ section! {
         /// that has missed more cannot be resumed.
         #[option(counted_per_item)]
         pub replay_messages: u32 = 100,
-        /// Maximum rooms per account. An account that owns this many cannot create another.
+        /// Maximum rooms per account. An account that owns this many cannot create another, unless it is one of `admins`.
         #[option(counted_per_cluster)]
         pub per_account: u32 = 100,
         /// Pubsub nodes whose items ban users from all rooms of the host, for example `pubsub.example.org/muc_bans_sha256`.
@@ -182,7 +182,8 @@ section! {
         pub ban_list_entries: u32 = 100_000,
         /// How often per minute an account may join one room, register, change its nickname or the subject, or invite
         /// someone. A join does not count if the account sent a message during its previous visit. It also limits the rooms
-        /// that an account may create per minute, which each cluster member counts separately.
+        /// that an account may create per minute, which each cluster member counts separately. Moderation, invitations by a room's
+        /// local admins and owners, and rooms that the host's `admins` create do not count.
         #[option(counted_per_cluster)]
         pub changes_per_minute: u32 = 60,
     }
@@ -241,7 +242,8 @@ section! {
         pub label: String = "pubsub".to_owned(),
         /// Who may create nodes. Administrators of the host always may.
         pub makers: NodeMakers = NodeMakers::Accounts,
-        /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post.
+        /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post. It does not
+        /// apply to `admins` and trusted components.
         #[option(counted_per_cluster)]
         pub per_account: u32 = 10_000,
         /// Maximum items per node.

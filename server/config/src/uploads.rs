@@ -26,7 +26,7 @@ section! {
         /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
         #[option(counted_per_cluster)]
         pub lasting_quota_bytes: u64 = 50 << 20,
-        /// Maximum files that an account may upload in 24 hours.
+        /// Maximum files that an account may upload in 24 hours. It does not apply to `upload-create` in the API.
         #[option(counted_per_cluster)]
         pub files_per_day: u32 = 1_000,
         /// Days after which files sent in messages are deleted. 0 keeps them, unless `evict_oldest` applies.

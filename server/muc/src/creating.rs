@@ -16,8 +16,13 @@ pub fn may_create(host: &Host, client: &SessionHandle) -> bool {
         RoomCreators::Local => is_account,
         RoomCreators::Anyone => true,
     };
+    is_allowed || is_host_admin(host, client)
+}
+
+/// Whether the client is one of the host's `admins`, who may create any number of rooms.
+pub fn is_host_admin(host: &Host, client: &SessionHandle) -> bool {
     let mut admins = host.admins.iter();
-    is_allowed || admins.any(|admin| BareJid::parse(admin).is_ok_and(|admin| admin == client.bare))
+    admins.any(|admin| BareJid::parse(admin).is_ok_and(|admin| admin == client.bare))
 }
 
 /// The configuration of a new, still locked room of this host.

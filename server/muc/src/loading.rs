@@ -27,7 +27,7 @@ use eider_core::sessions::SessionHandle;
 use eider_core::sessions::remote_sessions::placeholder_session;
 use eider_core::sessions::step::Step;
 use eider_storage::{
-    ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
+    ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage, Timestamp,
 };
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{FullJid, Jid, prepare_localpart};
@@ -36,7 +36,7 @@ use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
-use crate::creating::{initial_config, may_create};
+use crate::creating::{initial_config, is_host_admin, may_create};
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
@@ -370,6 +370,25 @@ impl Task {
         Some(error.by(self.jid.to_jid()))
     }
 
+    /// Counts a new room towards its creator's rate limit, and returns the most rooms that the creator may own.
+    fn count_creation(&self, creator: &SessionHandle, now: Timestamp) -> Result<u32, StanzaError> {
+        let (is_admin, per_minute, rooms_max) = self.shared.with_host(self.jid.domain(), |host| {
+            let is_admin = is_host_admin(host, creator);
+            (
+                is_admin,
+                host.rooms.changes_per_minute,
+                host.rooms.per_account,
+            )
+        });
+        if is_admin {
+            return Ok(u32::MAX);
+        }
+
+        let mut limiter = self.shared.limiter.lock();
+        limiter.count(&creator.bare, 1, per_minute, now)?;
+        Ok(rooms_max)
+    }
+
     /// §10.1: creates the room. With `rooms.lock_new`, it is locked until its owner has configured it.
     async fn create(&mut self, input: &Incoming) -> Result<(), StanzaError> {
         if let Some(error) = self.reserved_name_error(input) {
@@ -401,16 +420,12 @@ impl Task {
             let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
-        let limits = self.shared.limits(service);
         let now = clock::timestamp();
-        let limiter = &self.shared.limiter;
-        limiter
-            .lock()
-            .count(&input.from.bare, 1, limits.changes, now)?;
-        let (rooms_max, config) = self.shared.with_host(service, |host| {
+        let rooms_max = self.count_creation(&input.from, now)?;
+        let config = self.shared.with_host(service, |host| {
             let mut config = initial_config(host);
             config.is_open = !host.rooms.lock_new || subscriber.is_some();
-            (host.rooms.per_account, config)
+            config
         });
         let (owner, settings) = (input.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();

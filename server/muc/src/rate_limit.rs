@@ -1,5 +1,7 @@
 //! Limits how often an account can make a room notify others, apart from ordinary messages: joins, nickname changes, subject
 //! changes, invitations, registrations and retractions.
+//!
+//! The limit is meant for abusers, so the administration of a room does not count.
 
 use std::collections::HashSet;
 
@@ -8,7 +10,7 @@ use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{IqType, Kind, MessageType, PresenceType};
 
 use crate::message::is_subject;
@@ -60,6 +62,15 @@ impl RateLimiter {
 }
 
 impl Room {
+    fn is_from_admin(&self, input: &Incoming) -> bool {
+        self.affiliations.of(&input.from.bare) >= Affiliation::Admin
+    }
+
+    fn is_from_moderator(&self, input: &Incoming) -> bool {
+        let sender = self.participant(input);
+        sender.is_ok_and(|sender| sender.role == Role::Moderator)
+    }
+
     /// The number of rate-limited changes that a stanza requests.
     pub(crate) fn changes(&mut self, input: &Incoming) -> u32 {
         let stanza = &input.stanza;
@@ -73,8 +84,12 @@ impl Room {
                 u32::from(current != nick.as_ref() || stanza.has("x", ns::MUC))
             }
             Kind::Message if stanza.message_type() == MessageType::Groupchat => {
-                u32::from(is_subject(stanza) || stanza.has("retract", ns::RETRACTION))
+                let is_change = is_subject(stanza) || stanza.has("retract", ns::RETRACTION);
+                u32::from(is_change && !self.is_from_moderator(input))
             }
+            // The router has applied the spam limits to an account's invitations. It knows no such limits for remote and anonymous
+            // users, so theirs count even if they own the room.
+            Kind::Message if input.from.account.is_some() && self.is_from_admin(input) => 0,
             Kind::Message => {
                 let x = stanza.child("x", ns::MUC_USER);
                 let invitations = x.map_or(0, |x| {
@@ -87,9 +102,12 @@ impl Room {
                     stanza.has("query", ns::REGISTER) && stanza.iq_type() == Ok(IqType::Set);
                 let moderates =
                     stanza.has("moderate", ns::MODERATION) || stanza.has("apply-to", ns::FASTENING);
-                let subscribes = stanza.has("subscribe", ns::MUC_SUB)
-                    && self.affiliations.of(&input.from.bare) < Affiliation::Admin;
-                u32::from(registers || moderates || subscribes)
+                let subscribes = stanza.has("subscribe", ns::MUC_SUB);
+                u32::from(
+                    registers
+                        || (moderates && !self.is_from_moderator(input))
+                        || (subscribes && !self.is_from_admin(input)),
+                )
             }
             Kind::Presence => 0,
         }

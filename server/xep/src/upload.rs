@@ -156,7 +156,8 @@ async fn answer(
     let requested = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
     let files = files.ok_or_else(unavailable)?;
     let size = requested.size;
-    let (put, get) = give(storage, files, config, host, account, requested).await?;
+    let owner = Uploader::Client(account);
+    let (put, get) = give(storage, files, config, host, owner, requested).await?;
     let counters = metrics.host(&host.name);
     counters.uploads.inc();
     counters.upload_bytes.inc_by(size);
@@ -168,6 +169,14 @@ fn unavailable() -> StanzaError {
     error.text("Uploads are temporarily unavailable. Try again later")
 }
 
+/// The requester of an upload slot, with the account that gets the file.
+#[derive(Debug, Clone, Copy)]
+pub enum Uploader {
+    Client(AccountId),
+    /// An administrator or a backend. `uploads.files_per_day` does not apply.
+    Administrator(AccountId),
+}
+
 /// Reserves an upload slot for an account, and returns its PUT and GET URLs.
 ///
 /// # Errors
@@ -177,9 +186,13 @@ pub async fn give(
     files: &Files,
     config: &Config,
     host: &Host,
-    account: AccountId,
+    uploader: Uploader,
     requested: SlotRequest,
 ) -> Result<(String, String), StanzaError> {
+    let (account, per_day) = match uploader {
+        Uploader::Client(account) => (account, config.uploads.files_per_day),
+        Uploader::Administrator(account) => (account, u32::MAX),
+    };
     check(config, &requested)?;
     let store = files.store().ok_or_else(unavailable)?;
     if let Backend::Directory(folder) = store.backend()
@@ -208,7 +221,7 @@ pub async fn give(
         stored_at: None,
         expires_at: end(config, requested.purpose, now),
     };
-    reserve(storage, config, host, &upload).await?;
+    reserve(storage, config, host, &upload, per_day).await?;
     let get = store::url(config, host, &upload);
     let put = match store.backend() {
         Backend::Directory(_) => get.clone(),
@@ -281,13 +294,14 @@ async fn reserve(
     config: &Config,
     host: &Host,
     upload: &Upload,
+    per_day: u32,
 ) -> Result<(), StanzaError> {
     let uploads = &config.uploads;
     let evicts = quota::evicts(storage, config).await;
     let bytes_max = quota::of_account(storage, config, upload.account).await;
     let limits = UploadLimits {
         evicts: evicts.map_err(|error| storage_error(&error))?,
-        per_day: uploads.files_per_day,
+        per_day,
         bytes_max: bytes_max.map_err(|error| storage_error(&error))?,
         lasting_bytes_max: uploads.lasting_quota_bytes,
         host_bytes_max: host.upload_quota_bytes,

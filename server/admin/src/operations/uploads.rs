@@ -137,6 +137,7 @@ impl Operation for UploadCreate {
             return Err(Failure::new(FailureKind::Failed, what));
         };
 
+        let owner = upload::Uploader::Administrator(owner);
         let given = upload::give(context.storage(), files, config, host, owner, wanted).await;
         let (put, get) = given.map_err(|error| {
             Failure::new(
@@ -352,9 +353,10 @@ async fn issue_test_slot(
             content_type: Some("text/plain".to_owned()),
             purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFETIME_MICROS),
         };
-        match upload::give(storage, files, config, host, account.id, wanted).await {
+        let owner = upload::Uploader::Administrator(account.id);
+        match upload::give(storage, files, config, host, owner, wanted).await {
             Ok((put, get)) => return Ok(Slot { put, get }),
-            // This account has reached its quota or its daily limit, so try the next.
+            // This account has reached its quota, so try the next.
             Err(error) => {
                 let what = error
                     .text

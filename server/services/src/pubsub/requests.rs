@@ -222,7 +222,11 @@ impl Shared {
                 max_items: host.pubsub.items,
                 max_payload_bytes: config.limits.stanza_bytes,
                 max_bytes: host.pubsub.bytes,
-                max_nodes: host.pubsub.per_account,
+                max_nodes: if is_trusted {
+                    u32::MAX
+                } else {
+                    host.pubsub.per_account
+                },
                 max_subscriptions: host.pubsub.subscriptions,
                 max_affiliations: AFFILIATIONS_MAX,
                 max_per_account: PER_SUBSCRIBER,

@@ -16,6 +16,9 @@ import { rightsIn, rightsOver } from './rights.js';
 /** @import { Connection } from '../protocol/connection.js' */
 /** @import { Group } from './group.js' */
 
+/** The server stores one after the other, so the last of a long list could time out, and hold up the user's messages. */
+const INVITATIONS_AT_ONCE = 20;
+
 const PRIVATE_GROUP = {
     persistentroom: '1',
     membersonly: '1',
@@ -112,9 +115,10 @@ export class GroupActions {
         await group.describe(connection);
         await this.#bookmark(connection, group, true);
         // The group exists now, even if somebody refuses invitations.
-        await Promise.all(
-            invitees.map((address) => this.invite(group.address, address).catch(ignoreRefusal)),
-        );
+        const invite = (/** @type {string} */ address) =>
+            this.invite(group.address, address).catch(ignoreRefusal);
+        for (let at = 0; at < invitees.length; at += INVITATIONS_AT_ONCE)
+            await Promise.all(invitees.slice(at, at + INVITATIONS_AT_ONCE).map(invite));
         return group.address;
     }
 
