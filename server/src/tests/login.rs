@@ -8,6 +8,7 @@ mod attempts;
 mod bad_input;
 pub mod client;
 mod external;
+mod handshake_turns;
 mod resumption;
 
 use aws_lc_rs::digest;

@@ -100,9 +100,36 @@ impl TlsInfo {
     }
 }
 
-/// Performs the handshake with the certificate for the requested server name. A client that sends no name gets the
-/// certificate for the stream's host, or else the default one. A name without a certificate gets the alert
-/// `unrecognized_name`.
+/// A connection on which a whole ClientHello has arrived. The expensive part of its handshake has not begun.
+pub struct Hello(Box<StartHandshake<ClientSocket>>);
+
+impl Hello {
+    /// Waits for the ClientHello.
+    ///
+    /// # Errors
+    /// The connection has ended, or the client has sent something else.
+    pub async fn read(socket: TcpStream) -> Result<Hello, HandshakeError> {
+        // The first read allocates a buffer, which a silent connection does not need.
+        socket.readable().await?;
+        let reading = LazyConfigAcceptor::new(Acceptor::default(), ClientSocket::from(socket));
+        Ok(Hello(Box::new(reading.await?)))
+    }
+
+    /// Completes if the client disconnects instead of waiting for the answer.
+    pub async fn abandoned(&mut self) {
+        let socket = self.0.io.get_ref();
+        if matches!(socket.peek(&mut [0]).await, Ok(1..)) {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Resets the connection. Clients take that for a network failure and try again, whereas a TLS alert can stop them.
+    pub fn reset(self) {
+        let _ = self.0.io.get_ref().set_zero_linger();
+    }
+}
+
+/// Reads the ClientHello, and [answers](answer) it at once.
 ///
 /// # Errors
 /// [`HandshakeError`], after which the connection is closed.
@@ -111,8 +138,23 @@ pub async fn accept(
     socket: TcpStream,
     kind: TlsKind<'_>,
 ) -> Result<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings), HandshakeError> {
+    let hello = Hello::read(socket).await?;
+    answer(context, hello, kind).await
+}
+
+/// Performs the handshake with the certificate for the requested server name. A client that sends no name gets the
+/// certificate for the stream's host, or else the default one. A name without a certificate gets the alert
+/// `unrecognized_name`.
+///
+/// # Errors
+/// [`HandshakeError`], after which the connection is closed.
+pub async fn answer(
+    context: &TlsContext,
+    hello: Hello,
+    kind: TlsKind<'_>,
+) -> Result<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings), HandshakeError> {
     let certificates = context.current();
-    let start = LazyConfigAcceptor::new(Acceptor::default(), ClientSocket::from(socket)).await?;
+    let start = *hello.0;
     let hello = start.client_hello();
     let name = hello.server_name().map(str::to_ascii_lowercase);
     let offers_xmpp = hello

@@ -34,7 +34,7 @@ pub use config::ALPN_HTTP;
 use config::ConfigFactory;
 pub use directory::{Directory, IgnoredFile, UsableCertificate};
 use eider_config::Config;
-pub use handshake::{HandshakeError, TlsInfo, TlsKind, accept};
+pub use handshake::{HandshakeError, Hello, TlsInfo, TlsKind, accept, answer};
 pub use local::{Authority, authority_file};
 use parking_lot::RwLock;
 pub use seal::Seal;

@@ -47,6 +47,10 @@ impl<T: Unpin> TlsSocket<T> {
 }
 
 impl<T> TlsSocket<T> {
+    pub(crate) fn get_ref(&self) -> &T {
+        &self.socket
+    }
+
     /// To be called when the handshake is complete. From then on, a handshake record makes reading fail.
     pub(crate) fn forbid_renegotiation(&mut self) {
         self.is_established = true;

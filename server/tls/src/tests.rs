@@ -471,3 +471,33 @@ fn xmpp_addresses_of_client_certificates() {
     assert_eq!(xmpp_addresses(certificate.der()), ["juliet@im.example"]);
     assert!(xmpp_addresses(b"garbage").is_empty());
 }
+
+#[tokio::test]
+async fn a_hello_is_whole_and_notices_that_its_client_has_left() {
+    use futures_util::FutureExt as _;
+    use tokio::io::AsyncWriteExt as _;
+
+    let directory = Directory::new();
+    TlsContext::load(&directory.config(&["localhost"]), clock::now()).expect("loads");
+    let config = connector(&directory, true, &[]).config().clone();
+    let name = ServerName::try_from("localhost").expect("a name");
+    let mut connection = rustls::ClientConnection::new(config, name).expect("a client");
+    let mut bytes: Vec<u8> = Vec::new();
+    connection.write_tls(&mut bytes).expect("a ClientHello");
+    let (start, last) = bytes.split_at(bytes.len() - 1);
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("bound");
+    let mut client = TcpStream::connect(address).await.expect("connects");
+    let (socket, _) = listener.accept().await.expect("accepts");
+    client.write_all(start).await.expect("writes");
+    socket.readable().await.expect("arrives");
+    let mut reading = Box::pin(Hello::read(socket));
+    assert!((&mut reading).now_or_never().is_none());
+
+    client.write_all(last).await.expect("writes");
+    let mut hello = reading.await.expect("whole");
+    assert!(hello.abandoned().now_or_never().is_none());
+    drop(client);
+    hello.abandoned().await;
+}

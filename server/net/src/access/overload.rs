@@ -164,13 +164,18 @@ impl LoginQueue {
         }
     }
 
-    /// Waits until a new connection may begin TLS. Returns false if it must be refused.
+    /// Waits until a ClientHello may be answered. Returns false if its connection must be refused.
     pub async fn wait_for_handshake(&self) -> bool {
-        if !self.holds_handshakes() && self.has_time_for_handshake() {
-            self.count_handshake();
-            return true;
+        let may_begin = (self.before_tls.is_empty() && self.try_handshake())
+            || !self.cpu.is_short(Instant::now())
+            || self.wait_before_tls().await;
+        if may_begin {
+            self.cpu.probe();
         }
+        may_begin
+    }
 
+    async fn wait_before_tls(&self) -> bool {
         let mut waiting = pin!(self.before_tls.pass(|| self.try_handshake()));
         match timeout(WAIT_MAX, &mut waiting).await {
             Ok(has_passed) => has_passed,
@@ -185,24 +190,12 @@ impl LoginQueue {
 
     fn try_handshake(&self) -> bool {
         let now = Instant::now();
-        let is_held = self.holds_handshakes();
-        let resumption_rate = self.resumption_pace.lock().recent_rate(now);
-        let may_begin = self.has_time_for_handshake()
-            && (self.pace.lock()).try_handshake(is_held, resumption_rate, now);
-        if may_begin {
-            self.count_handshake();
-        }
-        may_begin
-    }
-
-    fn has_time_for_handshake(&self) -> bool {
-        let now = Instant::now();
-        self.handshakes.lock().is_due(self.cpu.lag(), now) || !self.cpu.is_short(now)
-    }
-
-    fn count_handshake(&self) {
-        self.handshakes.lock().count();
-        self.cpu.probe();
+        let admitted = self.holds_handshakes().then(|| {
+            let resumption_rate = self.resumption_pace.lock().recent_rate(now);
+            resumption_rate + self.pace.lock().recent_rate(now)
+        });
+        let lag = self.cpu.lag();
+        self.handshakes.lock().try_begin(lag, admitted, now)
     }
 
     /// Whether more of the recently admitted logins were resumptions than not.
@@ -487,12 +480,13 @@ mod tests {
         assert!(line.iter_mut().all(|login| login.now_or_never().is_none()));
         assert_eq!(handshakes(), 100);
 
-        tokio::time::advance(Duration::from_secs(2)).await;
+        tokio::time::advance(Duration::from_millis(2_050)).await;
         queue.cpu.record_lag(Duration::from_secs(1), Instant::now());
-        assert_eq!(handshakes(), 1);
+        assert_eq!(handshakes(), 20);
 
         drop(line);
-        assert_eq!(handshakes(), handshakes::BURST as usize - 1);
+        tokio::time::advance(Duration::from_millis(2_050)).await;
+        assert_eq!(handshakes(), handshakes::BURST as usize);
     }
 
     #[tokio::test(start_paused = true)]

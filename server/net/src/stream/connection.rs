@@ -143,14 +143,6 @@ impl Connection {
         }
     }
 
-    /// Waits for the client's first byte, and leaves it unread. Returns false if the connection has ended without one.
-    pub async fn has_spoken(&mut self) -> bool {
-        match &self.socket {
-            Socket::Plain(socket) => matches!(socket.peek(&mut [0]).await, Ok(1..)),
-            _ => true,
-        }
-    }
-
     /// Waits for `time`, but fails early if the client disconnects. Input received meanwhile is buffered.
     pub async fn pause(&mut self, time: Duration) -> Result<(), NegotiationEnd> {
         if time.is_zero() {

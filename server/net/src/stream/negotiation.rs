@@ -11,7 +11,7 @@ use eider_base::lifecycle::close_promptly;
 use eider_base::metrics::Counted;
 use eider_base::random;
 use eider_config::{Config, Host, TlsMode};
-use eider_tls::{ClientSocket, HandshakeError, TlsInfo, TlsKind};
+use eider_tls::{ClientSocket, HandshakeError, Hello, TlsInfo, TlsKind};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
 use eider_xmpp::framing::{Frame, Framer};
@@ -85,6 +85,9 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
     })
 }
 
+/// A connection after its TLS handshake.
+type Established = (Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings);
+
 /// Performs the TLS handshake and counts it in the metrics. Returns `None` if it failed; the client has then been sent the
 /// reason.
 pub async fn handshake(
@@ -92,8 +95,49 @@ pub async fn handshake(
     socket: TcpStream,
     peer: SocketAddr,
     kind: TlsKind<'_>,
-) -> Option<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings)> {
-    let error = match eider_tls::accept(&parts.tls, socket, kind).await {
+) -> Option<Established> {
+    let outcome = eider_tls::accept(&parts.tls, socket, kind).await;
+    report_handshake(parts, peer, outcome)
+}
+
+/// Like [`handshake`], but waits for a turn while CPU time is short. Only a whole ClientHello gets one, and only while its client
+/// is connected, because connections that cost no handshake would otherwise keep the others out.
+async fn handshake_in_turn(
+    parts: &StreamParts,
+    socket: TcpStream,
+    peer: SocketAddr,
+    kind: TlsKind<'_>,
+) -> Option<Established> {
+    let mut hello = match Hello::read(socket).await {
+        Ok(hello) => hello,
+        Err(error) => return report_handshake(parts, peer, Err(error)),
+    };
+
+    let has_turn = tokio::select! {
+        biased;
+        has_turn = parts.logins.wait_for_handshake() => has_turn,
+        () = hello.abandoned() => return None,
+    };
+    if !has_turn {
+        parts.metrics.refused(overload::LIMIT_NAME);
+        tracing::warn!(
+            error = "CPU time is short",
+            "refusing new connections before TLS"
+        );
+        hello.reset();
+        return None;
+    }
+
+    let outcome = eider_tls::answer(&parts.tls, hello, kind).await;
+    report_handshake(parts, peer, outcome)
+}
+
+fn report_handshake(
+    parts: &StreamParts,
+    peer: SocketAddr,
+    outcome: Result<Established, HandshakeError>,
+) -> Option<Established> {
+    let error = match outcome {
         Ok(done) => {
             parts.metrics.tls_handshakes.inc();
             if let Some(error) = &done.1.client_certificate_error {
@@ -216,8 +260,6 @@ impl<'a> Negotiation<'a> {
 
     /// Runs the steps in order: TLS, the stream header and features, the login, and the features after login.
     async fn run(&mut self) -> Result<Negotiated, NegotiationEnd> {
-        self.wait_for_handshake().await?;
-
         let config = self.config.clone();
         match self.tls_mode {
             Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
@@ -284,30 +326,6 @@ impl<'a> Negotiation<'a> {
         self.accepted_at + allowed * 5 / 6 + extension
     }
 
-    /// A connection that sends nothing costs no handshake, so it must not use up the turn of one that does.
-    async fn wait_for_handshake(&mut self) -> Result<(), NegotiationEnd> {
-        if self.tls_mode.is_none()
-            || !self.connection.has_spoken().await
-            || self.parts.logins.wait_for_handshake().await
-        {
-            return Ok(());
-        }
-
-        self.parts.metrics.refused(overload::LIMIT_NAME);
-        tracing::warn!(
-            error = "CPU time is short",
-            "refusing new connections before TLS"
-        );
-        if self.tls_mode == Some(TlsMode::Direct) {
-            // The client could not read an error without a handshake.
-            return Err(NegotiationEnd::Gone);
-        }
-        Err(
-            StreamError::with_text(StreamCondition::ResourceConstraint, overload::REFUSAL_TEXT)
-                .into(),
-        )
-    }
-
     /// RFC 6120 §5.4: runs the clear-text stream, on which only STARTTLS is allowed.
     async fn starttls(&mut self, config: &Config) -> Result<(), NegotiationEnd> {
         let host = self.open(config).await?;
@@ -364,7 +382,7 @@ impl<'a> Negotiation<'a> {
         };
 
         let by_starttls = matches!(kind, TlsKind::Starttls { .. });
-        let done = handshake(self.parts, socket, self.peer, kind).await;
+        let done = handshake_in_turn(self.parts, socket, self.peer, kind).await;
         let (stream, info, bindings) = done.ok_or(NegotiationEnd::Gone)?;
 
         self.connection.socket = Socket::Secured(Secured::Tls(stream));

@@ -10,23 +10,18 @@ use tokio::time::Instant;
 /// The time over which the recent rate is averaged, in seconds.
 const WINDOW: f64 = 2.0;
 /// Logins may begin this much faster than recently.
-const HEADROOM: f64 = 1.5;
+pub(super) const HEADROOM: f64 = 1.5;
 /// So that a few very slow statements do not stall logins after the database has recovered.
 const INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// Callers poll, so unused time is kept for this long.
 const SLACK: Duration = Duration::from_millis(20);
 /// More logins per second are a surge. So is a burst of `WINDOW` times as many.
 const SURGE_RATE: f64 = 25.0;
-/// The handshakes per second that are allowed beyond those for the expected logins.
-const SPARE_HANDSHAKE_RATE: f64 = 10.0;
-/// Connections that need not wait any longer are released at this rate, so that they are no new burst.
-const RELEASE_RATE: f64 = 500.0;
 
 pub(super) struct Pace {
     per_second: f64,
     admitted_at: Instant,
     next_at: Instant,
-    next_handshake_at: Instant,
 }
 
 impl Pace {
@@ -35,7 +30,6 @@ impl Pace {
             per_second: 0.0,
             admitted_at: now,
             next_at: now,
-            next_handshake_at: now,
         }
     }
 
@@ -64,22 +58,6 @@ impl Pace {
 
         let recent_interval = Duration::from_secs_f64(1.0 / (HEADROOM * self.per_second));
         self.next_at = self.next_at.max(now) + recent_interval.min(safe_interval).min(INTERVAL_MAX);
-        true
-    }
-
-    /// Counts the TLS handshake of a waiting connection if it is due. Resumptions have their own pace, but need handshakes too.
-    pub fn try_handshake(&mut self, is_held: bool, resumption_rate: f64, now: Instant) -> bool {
-        if now + SLACK < self.next_handshake_at {
-            return false;
-        }
-
-        let rate = if is_held {
-            SPARE_HANDSHAKE_RATE + HEADROOM * (self.recent_rate(now) + resumption_rate)
-        } else {
-            RELEASE_RATE
-        };
-        self.next_handshake_at =
-            self.next_handshake_at.max(now) + Duration::from_secs_f64(1.0 / rate);
         true
     }
 }
