@@ -43,13 +43,18 @@ impl Component {
         Component::Proxy,
     ];
 
-    pub fn domain(self, host: &Host) -> String {
+    /// The first label of its domain. The rest is the host's name.
+    fn label(self, host: &Host) -> &str {
         match self {
-            Component::Upload => format!("upload.{}", host.name),
-            Component::Rooms => host.rooms_domain(),
-            Component::Pubsub => host.pubsub_domain(),
-            Component::Proxy => format!("proxy.{}", host.name),
+            Component::Upload => "upload",
+            Component::Rooms => &host.rooms.label,
+            Component::Pubsub => &host.pubsub.label,
+            Component::Proxy => "proxy",
         }
+    }
+
+    pub fn domain(self, host: &Host) -> String {
+        format!("{}.{}", self.label(host), host.name)
     }
 
     /// What it is called in service discovery.
@@ -74,11 +79,11 @@ impl Component {
 
     /// The service that has this domain, if any.
     pub fn of<'c>(config: &'c Config, domain: &str) -> Option<(Component, &'c Host)> {
-        let (_, name) = domain.split_once('.')?;
+        let (label, name) = domain.split_once('.')?;
         let host = config.host(name)?;
-        let found = Component::ALL.into_iter();
-        let mut found = found.filter(|component| component.is_served(config, host));
-        let component = found.find(|component| component.domain(host) == domain)?;
+        let component = Component::ALL
+            .into_iter()
+            .find(|one| one.label(host) == label && one.is_served(config, host))?;
         Some((component, host))
     }
 }
