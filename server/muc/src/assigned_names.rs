@@ -9,6 +9,8 @@
 //! the nickname is checked by `Task::check_assigned_name`. A change that reserves a nickname in the user's affiliation entry is
 //! checked by `Shared::check_reservations`.
 
+use std::sync::Arc;
+
 use eider_base::errors::storage_error;
 use eider_core::account::assigned_names::{holders, holders_by_name};
 use eider_core::sessions::SessionHandle;
@@ -17,6 +19,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Kind, PresenceType};
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use crate::access::is_of_same_host;
@@ -198,21 +201,44 @@ impl Shared {
 impl Task {
     /// Looks up the nicknames of a batch of presences with one query. If the room waited for the database at each join, every
     /// occupant would get each newcomer's presence in a write of its own.
-    pub(crate) async fn fetch_nick_holders(&mut self, jobs: &[Job]) {
-        // With two or more presences, fetch the holders in advance. `claim_nick` takes them from `nick_holders`.
-        if let (RoomState::Room(room), [_, _, ..]) = (&self.state, jobs) {
+    pub(crate) fn look_up_nicks_of(&mut self, jobs: &[Job]) {
+        if let RoomState::Room(room) = &self.state {
             let presences = jobs.iter().filter_map(Job::presence);
-            let nicks = Vec::from_iter(presences.filter_map(|input| {
-                let nick = room.wanted_nick(input)?;
-                self.recent_holders(&input.from, &nick)
-                    .is_none()
-                    .then_some(nick)
-            }));
-            if !nicks.is_empty() {
-                // After a failure, each join runs its own query and gets its own error.
-                let holders = holders_by_name(&*self.shared.storage, &nicks).await;
-                self.nick_holders = holders.unwrap_or_default();
+            let wanted =
+                presences.filter_map(|input| Some((input.from.key, room.wanted_nick(input)?)));
+            let wanted = wanted.collect();
+            self.look_up_nicks(wanted);
+        }
+    }
+
+    /// Puts a query into `nick_holders` for each session's nickname. Those that no other room is looking up share a new one.
+    fn look_up_nicks(&mut self, wanted: Vec<(u64, String)>) {
+        let now = Instant::now();
+        let mut lookups = self.shared.nick_lookups.lock();
+        let mut missing = Vec::new();
+        for (session, nick) in wanted {
+            if let Some(query) = lookups.find(session, &self.jid, &nick, now) {
+                self.nick_holders.insert(nick, query);
+            } else {
+                missing.push((session, nick));
             }
+        }
+        if missing.is_empty() {
+            return;
+        }
+
+        let storage = self.shared.storage.clone();
+        let nicks: Vec<String> = missing.iter().map(|(_, nick)| nick.clone()).collect();
+        let query = async move { holders_by_name(&*storage, &nicks).await.map(Arc::new) };
+        let query = query.boxed().shared();
+        for (session, nick) in missing {
+            self.nick_holders.insert(nick.clone(), query.clone());
+            let lookup = Lookup {
+                room: self.jid.clone(),
+                nick,
+                query: query.clone(),
+            };
+            lookups.insert(session, lookup, now);
         }
     }
 
@@ -237,32 +263,22 @@ impl Task {
         Some(out)
     }
 
-    fn recent_holders(&self, session: &SessionHandle, nick: &str) -> Option<Vec<BareJid>> {
-        let lookups = self.shared.nick_lookups.lock();
-        lookups.find(session.key, &self.jid, nick, Instant::now())
-    }
-
     async fn holders_for(
         &mut self,
         session: &SessionHandle,
         nick: &str,
     ) -> Result<Vec<BareJid>, StanzaError> {
-        if let Some(holders) = self.recent_holders(session, nick) {
-            return Ok(holders);
+        if !self.nick_holders.contains_key(nick) {
+            self.look_up_nicks(vec![(session.key, nick.to_owned())]);
         }
-
-        let holders = match self.nick_holders.remove(nick) {
-            Some(holders) => holders,
-            None => self.shared.holders(nick).await?,
-        };
-        let lookup = Lookup {
-            room: self.jid.clone(),
-            nick: nick.to_owned(),
-            holders: holders.clone(),
-        };
-        let mut lookups = self.shared.nick_lookups.lock();
-        lookups.insert(session.key, lookup, Instant::now());
-        Ok(holders)
+        if let Some(query) = self.nick_holders.remove(nick) {
+            let found = query.await.map_err(|error| storage_error(&error))?;
+            if let Some(holders) = found.get(nick) {
+                return Ok(holders.clone());
+            }
+        }
+        // The nickname is invisible, or the names have too many holders for one query.
+        self.shared.holders(nick).await
     }
 
     /// Refuses a nickname that is closed to the user. If it is the user's own assigned name, and she is a member from the room's

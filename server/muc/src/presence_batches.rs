@@ -52,7 +52,7 @@ impl Task {
     /// Handles a presence and those that are queued behind it. Queries in between are handled afterwards.
     pub(crate) async fn handle_presences(&mut self, first: Job) {
         let (presences, queries) = self.take_batch(first);
-        self.fetch_nick_holders(&presences).await;
+        self.look_up_nicks_of(&presences);
 
         let is_in_cluster = self.shared.sessions.peers.is_member();
         self.gathered = is_in_cluster.then(Gathered::default);

@@ -40,6 +40,7 @@ use crate::delivery;
 use crate::duplicates::{ArchivedDigests, SenderKey};
 use crate::federated_users::FederatedUsers;
 use crate::moderation::Redaction;
+use crate::nick_lookups::Query;
 use crate::notifications::Post;
 use crate::presence_batches::Gathered;
 use crate::read_position::ReadPosition;
@@ -159,9 +160,8 @@ pub struct Task {
     pub(crate) committing: VecDeque<Committing>,
     /// A job that must wait until all pending messages have been committed and sent.
     pub(crate) deferred_job: Option<Job>,
-    /// For each nickname in the batch of presences being handled, the accounts that have it as their assigned name. One query
-    /// fills this for the whole batch.
-    pub(crate) nick_holders: HashMap<String, Vec<BareJid>>,
+    /// For each nickname in the batch of presences being handled, the query for the accounts that have it as their assigned name.
+    pub(crate) nick_holders: HashMap<String, Query>,
     /// Set while a batch of presences is handled in a cluster.
     pub(crate) gathered: Option<Gathered>,
     /// Tracks whether the current configuration has been applied.
