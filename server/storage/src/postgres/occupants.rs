@@ -1,18 +1,21 @@
 //! Writes the occupants of rooms. A room waits for each write, so that is always a single statement.
 //!
-//! A crowd that logs in changes many rooms at once, and would fill the login pool with these writes. The changes that arrive
-//! while one waits for a connection therefore share its statement.
+//! A crowd that logs in changes many rooms at once, and a statement costs far more than its rows. While several rooms have changes,
+//! a statement therefore begins at most every [`WRITE_INTERVAL`], and takes all that wait. A room that is alone does not wait.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until};
 
 use super::pool::{Pool, PooledConnection, Statement};
 use crate::{AccountId, Error, RoomOccupant};
 
 /// The most rooms in one statement.
 const BATCH_MAX: usize = 64;
+const WRITE_INTERVAL: Duration = Duration::from_millis(20);
 
 // Deletes the rows that meet a condition, and writes those in the parameters of `bind_rows`, unless their room is gone.
 // A subquery around an array hides its length from the planner, which would otherwise plan each call again.
@@ -80,10 +83,32 @@ async fn write(connection: &mut PooledConnection, changes: &[Change]) -> Result<
     connection.write(statement).await.map(drop)
 }
 
-/// The changes that wait for a connection. A room has at most one.
+/// The changes that wait for their statement. A room has at most one.
+#[derive(Default)]
+struct Waiting {
+    changes: Vec<Change>,
+    /// The earliest time for the next statement, unless the member is idle.
+    next_write_at: Option<Instant>,
+}
+
+impl Waiting {
+    fn take_batch(&mut self, now: Instant) -> Vec<Change> {
+        self.next_write_at = Some(now + WRITE_INTERVAL);
+        let count = self.changes.len().min(BATCH_MAX);
+        self.changes.drain(..count).collect()
+    }
+
+    /// Ends the pause if no other room has shared the statement or come since, because a pause would then gather nothing.
+    fn note_written(&mut self, rooms: usize) {
+        if rooms == 1 && self.changes.is_empty() {
+            self.next_write_at = None;
+        }
+    }
+}
+
 pub(super) struct OccupantWrites {
     pool: Arc<Pool>,
-    waiting: Mutex<Vec<Change>>,
+    waiting: Mutex<Waiting>,
 }
 
 impl OccupantWrites {
@@ -109,28 +134,26 @@ impl OccupantWrites {
         outcome.await.map_err(interrupted)?
     }
 
-    /// Queues a change. One task waits for a connection for each batch that has been begun.
+    /// Queues a change. One task waits for each batch that has been begun.
     fn enqueue(self: &Arc<Self>, change: Change) {
         let mut waiting = self.waiting.lock();
-        if waiting.len().is_multiple_of(BATCH_MAX) {
-            tokio::spawn(self.clone().write_batch());
+        if waiting.changes.len().is_multiple_of(BATCH_MAX) {
+            tokio::spawn(self.clone().write_batch(waiting.next_write_at));
         }
-        waiting.push(change);
+        waiting.changes.push(change);
     }
 
-    fn take_batch(&self) -> Vec<Change> {
-        let mut waiting = self.waiting.lock();
-        let count = waiting.len().min(BATCH_MAX);
-        waiting.drain(..count).collect()
-    }
-
-    async fn write_batch(self: Arc<Self>) {
+    async fn write_batch(self: Arc<Self>, not_before: Option<Instant>) {
+        if let Some(time) = not_before.filter(|time| *time > Instant::now()) {
+            sleep_until(time).await;
+        }
         let mut connection = self.pool.acquire().await;
-        let batch = self.take_batch();
+        let batch = self.waiting.lock().take_batch(Instant::now());
         let outcome = match &mut connection {
             Ok(connection) => write(connection, &batch).await,
             Err(error) => Err(error.clone()),
         };
+        self.waiting.lock().note_written(batch.len());
 
         // A row that the database refuses must not fail the other rooms.
         let is_refused = matches!(&outcome, Err(error) if !error.is_transient());
@@ -143,6 +166,38 @@ impl OccupantWrites {
                 _ => outcome.clone(),
             };
             let _ = change.done.send(outcome);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn add(waiting: &mut Waiting, rooms: usize) {
+        let change = || Change {
+            room: AccountId(1),
+            changed: Vec::new(),
+            removed: Vec::new(),
+            done: oneshot::channel().0,
+        };
+        let changes = std::iter::repeat_with(change).take(rooms);
+        waiting.changes.extend(changes);
+    }
+
+    #[test]
+    fn the_next_statement_waits_only_if_several_rooms_have_changes() {
+        let now = Instant::now();
+        let later = Some(now + WRITE_INTERVAL);
+        for (before, meanwhile, expected) in [(1, 0, None), (2, 0, later), (1, 1, later)] {
+            let mut waiting = Waiting::default();
+            add(&mut waiting, before);
+            let batch = waiting.take_batch(now);
+            assert_eq!(waiting.next_write_at, later);
+
+            add(&mut waiting, meanwhile);
+            waiting.note_written(batch.len());
+            assert_eq!(waiting.next_write_at, expected);
         }
     }
 }
