@@ -1,5 +1,7 @@
 //! Handles messages from other cluster members in order, with one lane for each sending account or room.
 //!
+//! A sender's messages for a room have a lane of their own, because they wait while the room's queue is full.
+//!
 //! Most handlers finish without waiting, and run directly in the channel's reader. A lane exists only while one of its sender's
 //! messages is waiting.
 
@@ -10,13 +12,16 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use eider_base::tasks;
+use eider_config::ConfigWatch;
 use foldhash::fast::RandomState;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::host_slots::domain_of;
 use super::protocol::Route;
+use crate::spec::Component;
 
 type Work = BoxFuture<'static, ()>;
 
@@ -35,8 +40,18 @@ pub struct Lanes {
 impl Lanes {
     /// The lane of a message's sender. Stanzas from remote servers and components have a separate lane, which may wait for other
     /// members because no other lane waits for it.
-    pub fn of(&self, route: &Route<'_>) -> Option<u64> {
-        Some(self.lane(route.sender?, route.is_from_stream))
+    pub fn of(&self, route: &Route<'_>, config: &ConfigWatch) -> Option<u64> {
+        let sender = route.sender?;
+        let is_room = |name: &&str| {
+            let config = config.borrow();
+            let service = Component::of(&config, domain_of(name));
+            matches!(service, Some((Component::Rooms, _)))
+        };
+        let room = route.room.or(route.addressee).filter(is_room);
+        Some(match room {
+            Some(room) if !route.is_from_stream => self.hasher.hash_one((sender, room)),
+            _ => self.lane(sender, route.is_from_stream),
+        })
     }
 
     fn lane(&self, sender: &str, is_from_stream: bool) -> u64 {
@@ -91,5 +106,34 @@ impl Lanes {
             waiting.remove(&lane);
         }
         next
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_config::Config;
+    use tokio::sync::watch;
+
+    use super::*;
+
+    #[test]
+    fn only_a_room_gets_a_lane_of_its_own() {
+        let (_sender, config) = watch::channel(Arc::new(Config::default()));
+        let lanes = Lanes::default();
+        let lane = |addressee: Option<&'static str>| {
+            let route = Route {
+                addressee,
+                ..Route::by_name("anna@localhost")
+            };
+            lanes.of(&route, &config)
+        };
+
+        let hall = lane(Some("hall@conference.localhost"));
+        assert_eq!(lane(Some("bert@localhost")), lane(None));
+        assert_ne!(hall, lane(None));
+        assert_ne!(hall, lane(Some("yard@conference.localhost")));
+
+        let report = Route::by_name("anna@localhost").for_room("hall@conference.localhost");
+        assert_eq!(lanes.of(&report, &config), hall);
     }
 }

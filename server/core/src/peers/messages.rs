@@ -9,9 +9,9 @@
 //! `Route::by_name` name its *sender*: the receiver handles the messages of one sender one after the other, and a message without
 //! a sender at once. A sender that is an account or a room is also the *author*. An author's messages are flushed before its slot
 //! moves, so that those from its next home cannot overtake them. `without_author` is for a message that does not come from its
-//! sender's home. `to` names the addressee for the traffic statistics. `without_timeout` is for a message whose loss nothing else
-//! would repair. `is_from_stream` gives the stanzas from remote servers and components a separate queue, which may wait for other
-//! members.
+//! sender's home. `to` names the addressee for the traffic statistics. A sender's messages for a room, which `to` or `for_room`
+//! names, are ordered only among themselves. `without_timeout` is for a message whose loss nothing else would repair.
+//! `is_from_stream` gives the stanzas from remote servers and components a separate queue, which may wait for other members.
 //!
 //! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
 //! released message never change, and a number is never reused. `docs/develop/recipes.md` describes how to add a message.
@@ -219,11 +219,11 @@ protocol::messages! {
     /// Asks a room to continue after the session or the room has moved to another home. The session is the occupant `address`, and
     /// has received the room's archive up to `position`.
     13 => Back { who: SessionDescriptor, address: Jid, position: i64 } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
+        route: |m| Route::by_name(m.who.full.bare_str()).for_room(m.address.bare_str()).without_timeout();
 
     /// Tells a room that a session has become inactive, or wants all of its traffic again. `who.is_awake` says which.
     14 => Awake { who: SessionDescriptor, room: BareJid } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
+        route: |m| Route::by_name(m.who.full.bare_str()).for_room(m.room.as_str()).without_timeout();
 
     /// An administrator changes or destroys a room.
     15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
@@ -431,7 +431,7 @@ protocol::messages! {
 
     /// A subscriber's session wants no more events of a room. It asks for them with [`Back`] and the room's bare address.
     71 => Unfollow { account: BareJid, room: BareJid, key: u64 } -> (),
-        route: |m| Route::by_name(m.account.as_str()).without_timeout();
+        route: |m| Route::by_name(m.account.as_str()).for_room(m.room.as_str()).without_timeout();
 
     /// A subscriber's session has missed messages that their room no longer has.
     72 => ReplayFailed { key: u64 } -> ();
@@ -441,7 +441,7 @@ protocol::messages! {
 
     /// Like [`Back`], from a session that also has the room's other broadcasts up to `step`.
     78 => BackAtStep { who: SessionDescriptor, address: Jid, position: i64, step: u64 } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
+        route: |m| Route::by_name(m.who.full.bare_str()).for_room(m.address.bare_str()).without_timeout();
 
     /// An IQ request that a room forwards to a client. The reply is whether its session has accepted it.
     79 => Relayed { stanza: Stanza } -> Json<bool>, route: |m| Route::by(m.stanza.from()).without_author();

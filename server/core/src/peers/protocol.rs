@@ -22,8 +22,10 @@ pub struct Route<'a> {
     /// The account or room on whose behalf this member sends the message. Before the author's slot moves to another member, the
     /// message is flushed, so that messages from the new member do not overtake it.
     pub author: Option<&'a str>,
-    /// The recipient of the stanza, for the traffic statistics.
+    /// The recipient of the stanza, for the traffic statistics. If it is a room, the sender has a separate lane for it.
     pub addressee: Option<&'a str>,
+    /// The room that a message without a stanza is for. The message shares the lane of the sender's stanzas for that room.
+    pub room: Option<&'a str>,
     /// The message came from a remote server or a component. It uses a separate lane, which may wait for other members.
     pub is_from_stream: bool,
     /// The message has no timeout, because nothing else would repair its loss.
@@ -48,6 +50,12 @@ impl<'a> Route<'a> {
     /// Sets the addressee to the bare JID of this address.
     pub fn to(mut self, addressee: Option<&'a Jid>) -> Route<'a> {
         self.addressee = addressee.map(Jid::bare_str);
+        self
+    }
+
+    /// Sets the room to this bare JID.
+    pub fn for_room(mut self, room: &'a str) -> Route<'a> {
+        self.room = Some(room);
         self
     }
 

@@ -360,7 +360,7 @@ impl Shared {
         };
         // The recipient of a message stanza gets it here. The reply only lets the sender's side finish.
         receipt.may_wait = matches!(decoded, AnyMessage::Message(_));
-        let lane = self.lanes.of(&decoded.message().route());
+        let lane = self.lanes.of(&decoded.message().route(), &self.config);
         let repeated =
             is_repeated.then(|| Timestamp(self.repeated_since_micros.load(Ordering::Relaxed)));
         let arrival = Arrival {
