@@ -23,8 +23,8 @@ use self::lockstep::{Cost, Lockstep};
 use self::proxy::Proxy;
 
 const LOGIN_STATEMENTS_MAX: usize = 28;
-/// A session handles its stanzas in order, so each of the ten room archives takes one.
-const LOGIN_ROUND_TRIPS_MAX: usize = 22;
+/// The ten room archives are read two at a time (`archive.queries_per_account`).
+const LOGIN_ROUND_TRIPS_MAX: usize = 19;
 const FIRST_MESSAGE_ROUND_TRIPS_MAX: usize = 4;
 
 const DATABASE: &str = "eider";

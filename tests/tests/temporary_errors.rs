@@ -175,6 +175,7 @@ async fn a_departure_and_a_read_mark_are_stored_later(setup: &Setup) -> Result<(
     let join_and_chat = "<presence to='team@conference.localhost/carol'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
                          <message type='chat' to='anna@localhost'><body>hello</body></message>";
     carol.send(join_and_chat.as_bytes()).await?;
+    carol.barrier().await?;
     let mark =
         "<conversation xmlns='urn:eider:conversations:0' jid='anna@localhost' read='false'/>";
     set(&mut carol, mark, DONE).await?;
@@ -184,6 +185,7 @@ async fn a_departure_and_a_read_mark_are_stored_later(setup: &Setup) -> Result<(
     carol
         .send(b"<presence type='unavailable' to='team@conference.localhost/carol'/>")
         .await?;
+    carol.barrier().await?;
     let read = "<publish node='urn:xmpp:mds:displayed:0'><item id='anna@localhost'>\
                 <displayed xmlns='urn:xmpp:mds:displayed:0'/></item></publish>";
     set(&mut carol, &pubsub(read), DONE).await?;
@@ -343,7 +345,7 @@ async fn a_room_stores_notices_and_copies(
         format!("<message type='chat' to='{ROOM}/erin'><body>only for you</body></message>");
     setup.fail_commit(fred, &private, &is_freds).await?;
     erin.until(contains("only for you")).await?;
-    // The query waits until the earlier message is handled.
+    fred.barrier().await?;
     fred.send(b"<iq type='set' id='all'><query xmlns='urn:xmpp:mam:2'/></iq>")
         .await?;
     fred.until(contains("only for you")).await.map(drop)

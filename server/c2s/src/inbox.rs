@@ -1,17 +1,22 @@
 //! The bounded FIFO queue of everything read from one client (docs/develop/invariants.md, "Order").
 //!
-//! Items start in order and complete in order. Only messages overlap: a message may start while earlier ones wait for their
-//! commit, so that a burst of messages shares commits.
+//! Items complete in order, and start in order within their lane (`inbox/lanes.rs`). Within a lane only messages overlap: a
+//! message may start while earlier ones wait for their commit, so that a burst of messages shares commits.
 //!
 //! The session (`session/process_inbox.rs`) drives the queue. To *start* a stanza, it takes the entry from `startable`, passes
-//! the stanza to the filters or the router, and stores the resulting `State` in the entry. To *complete* one, it polls the `head`
-//! until its work is done, and then pops it. Only then does the stanza count as handled for stream management.
+//! the stanza to the filters or the router, and stores the resulting `State` in the entry. `poll_lanes` reports when its work is
+//! done. To *complete* it, the session pops it when it is the oldest item. Only then does stream management count it.
 //!
 //! A stanza can start several times. If the router lacks data, such as the recipient's account, it returns a future that loads
 //! the data and yields `StepOutcome::Reroute`. The stanza is then `Unrouted` again. A filter that allows a stanza yields the
 //! same.
 
+mod lanes;
+#[cfg(test)]
+mod tests;
+
 use std::collections::VecDeque;
+use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
@@ -20,6 +25,8 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use self::lanes::Lanes;
+pub use self::lanes::Scope;
 use crate::router::{StepOutcome, Turn};
 use crate::session::SessionEnd;
 
@@ -36,12 +43,26 @@ pub enum State {
     Committing(oneshot::Receiver<Stored>),
     /// An asynchronous handler is running, or the router is waiting for something that it needs to route the stanza.
     Running(BoxFuture<'static, StepOutcome>),
-    /// Delivered or answered, but not counted as handled yet.
+    /// Delivered or answered, which [`Inbox::poll_lanes`] has not reported yet.
     Finished,
+    /// It only waits for the items before it, so that stream management can count it.
+    Handled,
+}
+
+/// How the work on a stanza has ended.
+pub enum Completion {
+    Handled,
+    /// Storing the message failed.
+    NotStored,
+    /// It is unknown whether the message was stored.
+    Unconfirmed,
+    /// The stanza must be routed again, because a filter has allowed it, or because the router now has what it was waiting for,
+    /// such as the recipient's account.
+    Reroute,
 }
 
 /// One stanza, or the end of the client's stream.
-pub enum Item {
+enum Item {
     Stanza(Entry),
     /// The end of the input: the closing tag, or a lost connection.
     End(SessionEnd),
@@ -58,6 +79,38 @@ pub struct Entry {
     pub is_filtered: bool,
     /// When it was read, if it is in the sample for the metric `stanza_seconds`.
     pub read_at: Option<Instant>,
+    scope: Scope,
+    /// Its lane, or all of them.
+    lanes: Lanes,
+}
+
+impl Entry {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Completion> {
+        match &mut self.state {
+            State::Unrouted | State::Held | State::Handled => Poll::Pending,
+            State::Finished => Poll::Ready(Completion::Handled),
+            // The outer error means that no answer came. Another member may then have stored the message.
+            State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
+                Ok(Ok(_)) => Completion::Handled,
+                Ok(Err(_)) => Completion::NotStored,
+                Err(_) => Completion::Unconfirmed,
+            }),
+            State::Filtering(future) | State::Running(future) => {
+                future.as_mut().poll(cx).map(|after| match after {
+                    StepOutcome::Done => Completion::Handled,
+                    StepOutcome::Reroute => Completion::Reroute,
+                })
+            }
+        }
+    }
+
+    fn is_handled(&self) -> bool {
+        matches!(self.state, State::Handled)
+    }
+}
+
+fn recipient(stanza: &Stanza) -> &str {
+    stanza.to().map_or("", |to| to.bare_str())
 }
 
 /// The stanzas that a session has read from its client and not finished handling, in order.
@@ -71,14 +124,14 @@ pub struct Inbox {
 
 impl Inbox {
     /// Adds a stanza at the end, and releases the held ones before it.
-    pub fn push(&mut self, stanza: Stanza, counted: bool, read_at: Option<Instant>) {
+    pub fn push(&mut self, stanza: Stanza, scope: Scope, counted: bool, read_at: Option<Instant>) {
         self.release();
-        self.add(stanza, State::Unrouted, counted, read_at);
+        self.add(stanza, scope, State::Unrouted, counted, read_at);
     }
 
     /// Adds a counted stanza that does not start until it is released.
-    pub fn push_held(&mut self, stanza: Stanza) {
-        self.add(stanza, State::Held, true, None);
+    pub fn push_held(&mut self, stanza: Stanza, scope: Scope) {
+        self.add(stanza, scope, State::Held, true, None);
     }
 
     /// Lets the held stanzas start.
@@ -93,7 +146,19 @@ impl Inbox {
         }
     }
 
-    fn add(&mut self, stanza: Stanza, state: State, counted: bool, read_at: Option<Instant>) {
+    fn add(
+        &mut self,
+        stanza: Stanza,
+        scope: Scope,
+        state: State,
+        counted: bool,
+        read_at: Option<Instant>,
+    ) {
+        let lanes = match scope {
+            Scope::General | Scope::Ping => lanes::GENERAL,
+            Scope::Room => lanes::of_room(recipient(&stanza), self.unhandled_for_rooms()),
+            Scope::Everything => lanes::ALL,
+        };
         self.bytes += stanza.as_bytes().len();
         self.counted += u32::from(counted);
         self.items.push_back(Item::Stanza(Entry {
@@ -102,7 +167,19 @@ impl Inbox {
             counted,
             is_filtered: false,
             read_at,
+            scope,
+            lanes,
         }));
+    }
+
+    /// The room and the lane of each stanza that a room has yet to handle.
+    fn unhandled_for_rooms(&self) -> impl Iterator<Item = (&str, Lanes)> {
+        self.items.iter().filter_map(|item| match item {
+            Item::Stanza(entry) if entry.scope == Scope::Room && !entry.is_handled() => {
+                Some((recipient(&entry.stanza), entry.lanes))
+            }
+            _ => None,
+        })
     }
 
     /// The number of queued stanzas that stream management will count.
@@ -125,30 +202,62 @@ impl Inbox {
         self.items.len() >= stanzas || self.bytes >= bytes
     }
 
-    /// The oldest item, which must complete next.
-    pub fn head(&mut self) -> Option<&mut Item> {
-        self.items.front_mut()
+    /// The end of the input, once all stanzas before it have completed.
+    pub fn reached_end(&self) -> Option<&SessionEnd> {
+        match self.items.front()? {
+            Item::End(end) => Some(end),
+            Item::Stanza(_) => None,
+        }
     }
 
-    /// Removes the oldest item.
-    pub fn pop(&mut self) -> Option<Item> {
-        let item = self.items.pop_front();
-        if let Some(Item::Stanza(entry)) = &item {
-            self.bytes -= entry.stanza.as_bytes().len();
-            self.counted -= u32::from(entry.counted);
+    /// Removes the oldest item, if it is a stanza that has been handled.
+    pub fn pop_handled(&mut self) -> Option<Entry> {
+        if !matches!(self.items.front()?, Item::Stanza(entry) if entry.is_handled()) {
+            return None;
         }
+        let Item::Stanza(entry) = self.items.pop_front()? else {
+            return None;
+        };
+
+        self.bytes -= entry.stanza.as_bytes().len();
+        self.counted -= u32::from(entry.counted);
         if self.items.is_empty() {
             // Free the buffer, so that an idle session has none.
             self.items = VecDeque::new();
         }
-        item
+        Some(entry)
     }
 
-    /// Polls the stanza that waits for its filter, and returns whether the filter has answered. There is at most one such stanza,
-    /// because nothing behind it can start.
+    /// Polls the oldest started stanza of each lane, and returns the first whose work has ended. That stanza is then `Handled`,
+    /// or `Unrouted` again.
+    pub fn poll_lanes(&mut self, cx: &mut Context<'_>) -> Option<(&Entry, Completion)> {
+        let mut polled: Lanes = 0;
+        for item in &mut self.items {
+            let Item::Stanza(entry) = item else {
+                return None;
+            };
+            let is_started = !matches!(entry.state, State::Unrouted | State::Held | State::Handled);
+            if !is_started || polled & entry.lanes != 0 {
+                continue;
+            }
+
+            polled |= entry.lanes;
+            if let Poll::Ready(completion) = entry.poll(cx) {
+                entry.state = match completion {
+                    Completion::Reroute => State::Unrouted,
+                    _ => State::Handled,
+                };
+                return Some((&*entry, completion));
+            }
+        }
+        None
+    }
+
+    /// Polls the oldest stanza that waits for its filter, and returns whether the filter has answered. Nothing behind such a
+    /// stanza can start.
     ///
-    /// The session otherwise polls only the head. Without this method, a filtered message would have to wait until all earlier
-    /// messages were committed, and could not share their commit.
+    /// Without this method, a filtered message would have to wait until all earlier messages in its lane were committed, and
+    /// could not share their commit.
     pub fn poll_filter(&mut self, cx: &mut Context<'_>) -> bool {
         for item in &mut self.items {
             if let Item::Stanza(entry) = item
@@ -165,59 +274,49 @@ impl Inbox {
         false
     }
 
-    /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items.
+    /// The next stanza that may start. All earlier stanzas in its own lane and in the general lane must be handled. For a
+    /// message, it is enough that they are committing.
     ///
     /// The `Turn` is `AfterCommits` if earlier messages are still committing. The router then sends even a message that needs no
     /// storing through the archive writer, so that it does not overtake them.
     pub fn startable(&mut self) -> Option<(&mut Entry, Turn)> {
-        let (mut first, mut turn) = (true, Turn::Now);
+        let mut unhandled: Lanes = 0;
+        let mut committing: Lanes = 0;
+        // The lanes in which not even a message may start.
+        let mut blocked: Lanes = 0;
+        let mut has_room_message = false;
+
         for item in &mut self.items {
             let Item::Stanza(entry) = item else {
                 return None;
             };
+            let is_message = entry.stanza.kind() == Kind::Message;
+            let awaited = entry.lanes | lanes::GENERAL;
+            let in_the_way = if is_message { blocked } else { unhandled };
+
             match entry.state {
-                State::Unrouted => {
-                    let may_start = first || entry.stanza.kind() == Kind::Message;
-                    return may_start.then_some((entry, turn));
+                State::Handled => continue,
+                // A ping changes nothing, so others may pass it.
+                State::Unrouted if entry.scope == Scope::Ping && has_room_message => continue,
+                State::Unrouted if in_the_way & awaited == 0 => {
+                    let turn = match committing & awaited {
+                        0 => Turn::Now,
+                        _ => Turn::AfterCommits,
+                    };
+                    return Some((entry, turn));
                 }
-                State::Held | State::Filtering(_) | State::Running(_) => return None,
-                State::Committing(_) => turn = Turn::AfterCommits,
+                State::Held | State::Filtering(_) => return None,
+                State::Unrouted | State::Running(_) => blocked |= entry.lanes,
+                State::Committing(_) => committing |= entry.lanes,
                 State::Finished => {}
             }
-            first = false;
+            if blocked & lanes::GENERAL != 0 {
+                return None;
+            }
+
+            unhandled |= entry.lanes;
+            has_room_message |= is_message && entry.scope == Scope::Room;
         }
         None
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The kinds of the stanzas that start, in order, when two messages are held and then `event` happens.
-    fn started_after(event: impl FnOnce(&mut Inbox)) -> Vec<Kind> {
-        let mut inbox = Inbox::default();
-        inbox.push_held(Stanza::empty(Kind::Message));
-        inbox.push_held(Stanza::empty(Kind::Message));
-        event(&mut inbox);
-        let mut started = Vec::new();
-        while let Some((entry, _)) = inbox.startable() {
-            started.push(entry.stanza.kind());
-            inbox.pop();
-        }
-        started
-    }
-
-    #[test]
-    fn held_stanzas_start_as_soon_as_anything_else_follows() {
-        let both = [Kind::Message, Kind::Message];
-        assert_eq!(started_after(|_| ()), []);
-        assert_eq!(started_after(Inbox::release), both);
-        assert_eq!(
-            started_after(|inbox| inbox.push_end(SessionEnd::Closed)),
-            both
-        );
-        let with_iq = started_after(|inbox| inbox.push(Stanza::empty(Kind::Iq), true, None));
-        assert_eq!(with_iq, [Kind::Message, Kind::Message, Kind::Iq]);
     }
 }

@@ -44,6 +44,7 @@ use eider_core::sessions::mailbox::Queued;
 use eider_core::sessions::resends::Resends;
 use eider_core::sessions::resumable::Resumables;
 use eider_core::sessions::{SessionHandle, Sessions};
+use eider_net::access::overload::CatchingUp;
 use eider_net::access::{Class, Meter, Policy};
 use eider_net::stream::client_stream::ClientStream;
 use eider_net::stream::{Identity, limits_after_login};
@@ -103,6 +104,7 @@ pub struct Session {
     identity: Identity,
     stream: Option<Box<ClientStream>>,
     inbox: Inbox,
+    catching_up: CatchingUp,
     host_counters: Arc<HostCounters>,
     sm: Option<Box<StreamManagement>>,
     client_state: ClientState,
@@ -265,6 +267,7 @@ impl Session {
             identity,
             stream: None,
             inbox: Inbox::default(),
+            catching_up: CatchingUp::default(),
             sm: None,
             client_state: ClientState::default(),
             catch_up: None,

@@ -115,7 +115,7 @@ impl RoomPresence for WeakRooms {
             let (sessions, is_join) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
             let seat = from.with_seats(|seats| seats.get(to.bare_str()));
             // A session must not move before the answer to a departure or a new nickname, which nothing would replay. It waits
-            // only briefly for other presence, so that the effects normally come before those of its next stanza.
+            // only briefly for other presence, so that the effects normally come before those of its next one to this room.
             let left = (seat.as_ref()).filter(|_| delivery::is_unavailable_presence(&stanza));
             let is_seat_change =
                 left.is_some() || seat.as_ref().is_some_and(|seat| seat.address != *to);

@@ -491,8 +491,8 @@ impl Client {
     /// stanzas have arrived.
     ///
     /// It sends an IQ to the client's own full JID, which is queued behind stanzas from other
-    /// senders. A ping to the server is not enough: its result can overtake messages that wait for
-    /// the session's offline messages to be delivered.
+    /// senders. A ping to the server is not enough: it passes presence and requests for rooms, and
+    /// its result can overtake messages that wait for the session's offline messages to be delivered.
     pub async fn barrier(&mut self) -> Result<()> {
         if !self.bound {
             return Ok(());

@@ -87,7 +87,7 @@ impl Stage {
     }
 }
 
-async fn metric(member: &Server, name: &str) -> Result<f64> {
+pub async fn metric(member: &Server, name: &str) -> Result<f64> {
     let metrics = member.metrics().await?;
     let value = metrics.lines().find_map(|line| line.strip_prefix(name));
     Ok(value

@@ -312,7 +312,7 @@ impl Router {
     }
 
     /// Handles a request from a session on another member. It runs concurrently, because the session sends no other request
-    /// until this one is answered.
+    /// to this addressee until this one is answered.
     pub fn answer_remote_session(
         self: &Arc<Self>,
         from: Arc<SessionHandle>,

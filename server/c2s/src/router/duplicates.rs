@@ -189,7 +189,11 @@ impl Router {
                 };
                 wait_for_commits(&writer).await?;
                 let window = resends.load(account, suspicion).await?;
-                *session.resends.lock() = window;
+                // A message in another lane may have loaded the window meanwhile, and used some of it.
+                let mut check = session.resends.lock();
+                if !matches!(*check, DuplicateCheck::Loaded(_)) {
+                    *check = window;
+                }
                 Ok(())
             }
         })

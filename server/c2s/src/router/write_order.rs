@@ -1,7 +1,7 @@
 //! Keeps an account's IQ `set` requests to one addressee in order when they come from sessions on other cluster members.
 //!
-//! A session sends no request until its last one is answered. But it can be replaced while one is unanswered, and that request
-//! must not overtake those of the account's next session.
+//! A session sends an addressee no request until the last one is answered. But it can be replaced while one is unanswered, and
+//! that request must not overtake those of the account's next session.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 
 use super::{Progress, Session, SessionEnd};
 use crate::bind::failed;
+use crate::inbox::Scope;
 use crate::stream_management::{HandledTooHigh, StreamManagement};
 use crate::ticks;
 
@@ -177,12 +178,15 @@ impl Session {
         // The number of stanzas of this kind that the server has read before this one.
         let earlier_count = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
 
+        let is_room = |to: &Jid| self.parts.presence.is_room(to);
+        let scope = Scope::of(&stanza, &self.handle.full, is_room);
+
         // Without stream management, a client could not tell whether a held stanza was lost in a crash.
         if self.sm.is_some()
             && is_only_marker(&stanza)
             && let Some(delay) = self.parts.ticks.delay(clock::timestamp())
         {
-            self.inbox.push_held(stanza);
+            self.inbox.push_held(stanza, scope);
             self.wake_at(Instant::now() + delay);
             return Progress::Some;
         }
@@ -190,7 +194,7 @@ impl Session {
         let read_at = earlier_count
             .is_multiple_of(TIMED_EVERY)
             .then(std::time::Instant::now);
-        self.inbox.push(stanza, self.sm.is_some(), read_at);
+        self.inbox.push(stanza, scope, self.sm.is_some(), read_at);
         Progress::Some
     }
 

@@ -2,8 +2,7 @@
 //!
 //! To *start* a stanza is to pass it to the external filters, if there are any, and then to the router. To *complete* it is to
 //! remove it from the inbox once its work is done. Only then does it count as handled for stream management (`sm`, XEP-0198).
-//! Items start in order and complete in order. A message can start while earlier messages wait for their commit; any other stanza
-//! starts only as the oldest item, the *head*.
+//! Items complete in order. The inbox decides which of them may be in progress together.
 //!
 //! Requests cause output, so a client that does not take its *answers* is slowed down in three stages. Once the answers that it
 //! has not read or acknowledged reach `queue_bytes`, nothing starts. If the inbox then fills up, the session stops reading and
@@ -12,17 +11,15 @@
 //!
 //! Receipts and read markers can be held in the inbox until the next tick, so that they share a commit.
 
-use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::Context;
 
 use eider_base::clock;
-use eider_net::access::overload::count_catching_up;
 use eider_xmpp::payload::visible::is_only_chat_state;
 use eider_xmpp::stanza::Kind;
 
 use super::{Progress, Session, SessionEnd};
-use crate::inbox::{Entry, Item, State};
-use crate::router::{Step, StepOutcome};
+use crate::inbox::{Completion, State};
+use crate::router::Step;
 
 impl Session {
     /// Starts the items that may start, and completes those that are finished.
@@ -40,19 +37,18 @@ impl Session {
                 return Progress::End(SessionEnd::Overflow);
             }
 
-            match self.poll_head(cx) {
-                // While the head waits for its commit, a later message may be waiting for the external filters. Polling them here
-                // lets that message be routed without waiting for the commit.
-                Progress::None
-                    if self.parts.sessions.hooks.filters_stanzas()
-                        && self.inbox.poll_filter(cx) =>
-                {
-                    progressed = true
-                }
-                Progress::None => break,
-                Progress::Some => progressed = true,
-                Progress::End(end) => return Progress::End(end),
+            // While a message waits for its commit, a later one may be waiting for the external filters. Polling them here lets
+            // that message be routed without waiting for the commit.
+            let has_advanced = self.finish_next(cx)
+                || (self.parts.sessions.hooks.filters_stanzas() && self.inbox.poll_filter(cx));
+            self.complete_handled();
+            if let Some(end) = self.inbox.reached_end() {
+                return Progress::End(end.clone());
             }
+            if !has_advanced {
+                break;
+            }
+            progressed = true;
         }
 
         // A new stream that wants to resume this session waits until the inbox is empty, and until the background checks for
@@ -148,45 +144,26 @@ impl Session {
             entry.state = match router.route(&self.handle, stanza, turn) {
                 Step::Done => State::Finished,
                 Step::Committing(answer) => State::Committing(answer),
-                Step::Run(future) => State::Running(count_catching_up(
-                    &self.parts.metrics,
-                    self.handle.since,
-                    future,
-                )),
+                Step::Run(future) => {
+                    let metrics = &self.parts.metrics;
+                    State::Running(self.catching_up.count(metrics, self.handle.since, future))
+                }
             };
         }
         has_started
     }
 
-    /// Polls the oldest item, and completes it if its work is done.
-    fn poll_head(&mut self, cx: &mut Context<'_>) -> Progress {
-        match self.inbox.head() {
-            None => Progress::None,
-            Some(Item::End(end)) => Progress::End(end.clone()),
-            Some(Item::Stanza(entry)) => match poll_entry(entry, cx) {
-                Poll::Pending => Progress::None,
-                Poll::Ready(Completion::Reroute) => {
-                    entry.state = State::Unrouted;
-                    Progress::Some
-                }
-                Poll::Ready(completion) => {
-                    self.complete_head(&completion);
-                    Progress::Some
-                }
-            },
-        }
-    }
-
-    /// Completes the oldest item: reports a failure to its sender, then counts it as handled.
-    fn complete_head(&mut self, completion: &Completion) {
-        let Some(Item::Stanza(entry)) = self.inbox.pop() else {
-            return;
+    /// Polls the stanzas in progress, and returns whether the work on one has ended. Its sender is told of a failure.
+    fn finish_next(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some((entry, completion)) = self.inbox.poll_lanes(cx) else {
+            return false;
         };
 
         match completion {
+            Completion::Reroute => return true,
             Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
-            Completion::Handled | Completion::Reroute => {}
+            Completion::Handled => {}
         }
 
         if let Some(read_at) = entry.read_at {
@@ -197,13 +174,19 @@ impl Session {
         if entry.stanza.kind() != Kind::Message {
             self.after_presence();
         }
+        true
+    }
 
-        // Stream management counts only the stanzas that were read after it was enabled.
-        if entry.counted {
-            if !is_only_chat_state(&entry.stanza) {
-                self.acks.mark_urgent();
+    /// Completes the handled stanzas that have no other before them.
+    fn complete_handled(&mut self) {
+        while let Some(entry) = self.inbox.pop_handled() {
+            // Stream management counts only the stanzas that were read after it was enabled.
+            if entry.counted {
+                if !is_only_chat_state(&entry.stanza) {
+                    self.acks.mark_urgent();
+                }
+                self.count_handled();
             }
-            self.count_handled();
         }
     }
 
@@ -222,37 +205,6 @@ impl Session {
             self.acknowledge_within(delay);
         } else {
             self.send_acknowledgement();
-        }
-    }
-}
-
-enum Completion {
-    Handled,
-    /// Storing the message failed.
-    NotStored,
-    /// It is unknown whether the message was stored.
-    Unconfirmed,
-    /// The stanza must be routed again, because a filter has allowed it, or because the router now has what it was waiting for,
-    /// such as the recipient's account.
-    Reroute,
-}
-
-fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
-    match &mut entry.state {
-        // These have not started, so there is nothing to poll. `start_items` starts them when it is their turn.
-        State::Unrouted | State::Held => Poll::Pending,
-        State::Finished => Poll::Ready(Completion::Handled),
-        // The outer error means that no answer came. Another member may then have stored the message.
-        State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
-            Ok(Ok(_)) => Completion::Handled,
-            Ok(Err(_)) => Completion::NotStored,
-            Err(_) => Completion::Unconfirmed,
-        }),
-        State::Filtering(future) | State::Running(future) => {
-            future.as_mut().poll(cx).map(|after| match after {
-                StepOutcome::Done => Completion::Handled,
-                StepOutcome::Reroute => Completion::Reroute,
-            })
         }
     }
 }

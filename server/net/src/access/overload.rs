@@ -10,6 +10,7 @@ mod line;
 mod pace;
 
 use std::pin::pin;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use eider_base::clock;
@@ -89,26 +90,36 @@ pub fn queue_delay(pools: &[PoolState]) -> Duration {
     used_by_logins.map(delay).max().unwrap_or_default()
 }
 
-/// Counts the request of a new session while it runs. The pools do not show work that waits in a room, on another member or for
-/// the CPU.
-pub fn count_catching_up<T: Send + 'static>(
-    metrics: &Metrics,
-    bound_at: SystemTime,
-    mut request: BoxFuture<'static, T>,
-) -> BoxFuture<'static, T> {
-    if clock::now() > bound_at + CATCH_UP_TIME {
-        return request;
-    }
+/// Counts a new session, once, while any of its requests runs. The pools do not show work that waits in a room, on another member
+/// or for the CPU.
+#[derive(Default)]
+pub struct CatchingUp(Weak<Counted>);
 
-    let counted = Counted::new(&metrics.sessions_catching_up);
-    Box::pin(async move {
-        if let Ok(outcome) = timeout(WAIT_MAX, &mut request).await {
-            return outcome;
+impl CatchingUp {
+    /// Returns the request, which keeps the session counted until it is done.
+    pub fn count<T: Send + 'static>(
+        &mut self,
+        metrics: &Metrics,
+        bound_at: SystemTime,
+        mut request: BoxFuture<'static, T>,
+    ) -> BoxFuture<'static, T> {
+        if clock::now() > bound_at + CATCH_UP_TIME {
+            self.0 = Weak::new();
+            return request;
         }
-        // It is stuck, for example in a filter, and must keep nobody else out.
-        drop(counted);
-        request.await
-    })
+
+        let first = || Arc::new(Counted::new(&metrics.sessions_catching_up));
+        let counted = self.0.upgrade().unwrap_or_else(first);
+        self.0 = Arc::downgrade(&counted);
+        Box::pin(async move {
+            if let Ok(outcome) = timeout(WAIT_MAX, &mut request).await {
+                return outcome;
+            }
+            // It is stuck, for example in a filter, and must keep nobody else out.
+            drop(counted);
+            request.await
+        })
+    }
 }
 
 fn login_pool(pools: &[PoolState]) -> Option<&PoolState> {
@@ -384,6 +395,18 @@ mod tests {
 
         queue.catching_up.set(0);
         assert!(login.await);
+    }
+
+    #[tokio::test]
+    async fn a_session_counts_once_until_its_last_request_is_done() {
+        let metrics = Metrics::new();
+        let mut session = CatchingUp::default();
+        let requests = [(); 2].map(|()| session.count(&metrics, clock::now(), ready(()).boxed()));
+        for request in requests {
+            assert_eq!(metrics.sessions_catching_up.get(), 1);
+            request.await;
+        }
+        assert_eq!(metrics.sessions_catching_up.get(), 0);
     }
 
     #[tokio::test]
