@@ -222,6 +222,10 @@ metrics! {
     pub room_deliveries: Counter = counter,
     /// Bytes of stanzas, responses and session mirrors sent to other members, excluding forwarded client connections.
     pub between_homes_bytes: Counter = counter,
+    /// Requests, responses, stanzas and mirror updates sent to other members, excluding forwarded client connections.
+    pub peer_messages: Counter = counter,
+    /// Writes to the links with other members. One write can carry many messages, and the data of many forwarded connections.
+    pub peer_writes: Counter = counter,
     /// Entries in the subscribed ban lists.
     pub ban_list_entries: Level = level => Max,
     /// Open federation streams, by direction and by how the remote server was authenticated.

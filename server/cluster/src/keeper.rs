@@ -58,6 +58,9 @@ pub trait KeeperDuties: Send + Sync {
     /// The runtime that serves clients. It also carries the links, so that a frame wakes no other thread.
     fn runtime(&self) -> Handle;
 
+    /// Counts a write to the link with another member.
+    fn count_write(&self);
+
     /// The version that a member has announced.
     fn version(&self, member: MemberId) -> Version;
 

@@ -350,6 +350,10 @@ impl eider_cluster::KeeperDuties for Member {
         self.main_runtime.clone()
     }
 
+    fn count_write(&self) {
+        self.setup.metrics.peer_writes.inc();
+    }
+
     fn opened(self: Arc<Self>, mut purpose: Bytes, end: WireEnd) {
         let Ok(kind) = purpose.try_get_u8() else {
             return;

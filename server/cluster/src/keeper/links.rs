@@ -137,7 +137,8 @@ impl KeeperElection {
     /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.
     async fn carry(&self, member: MemberId, run: Incarnation, duties: Arc<dyn KeeperDuties>) {
         let runtime = duties.runtime();
-        let opened = Arc::new(move |purpose, end| duties.clone().opened(purpose, end));
+        let acceptor = duties.clone();
+        let opened = Arc::new(move |purpose, end| acceptor.clone().opened(purpose, end));
         let mut previous: Option<Carrier> = None;
         // A new link gets the current `number`, and a resumed link keeps its old one. In the handshake, the two ends compare
         // their numbers to find out whether both have kept the same link. If not, the handshake returns the carrier of a new
@@ -164,7 +165,7 @@ impl KeeperElection {
             self.links
                 .send_modify(|links| drop(links.insert(member, link)));
             self.wake_rebalancer();
-            let carrier = run_on(&runtime, carrier, channel).await;
+            let carrier = run_on(duties.clone(), carrier, channel).await;
             self.unlink(member, run);
             // A link can be resumed only if this end has learned the other end's number.
             previous = Some(carrier).filter(Carrier::can_resume);
@@ -210,12 +211,14 @@ impl KeeperElection {
     }
 }
 
-/// Runs a carrier on another runtime until its connection closes. Dropping the future drops the carrier.
-async fn run_on(runtime: &Handle, mut carrier: Carrier, channel: Channel) -> Carrier {
+/// Runs a carrier on the runtime that serves clients until its connection closes. Dropping the future drops the carrier.
+async fn run_on(duties: Arc<dyn KeeperDuties>, mut carrier: Carrier, channel: Channel) -> Carrier {
     let task = {
+        let runtime = duties.runtime();
         let _entered = runtime.enter();
         Tasks::current().spawn(async move {
-            carrier.run(channel).await;
+            let count_write = move || duties.count_write();
+            carrier.run(channel, &count_write).await;
             carrier
         })
     };

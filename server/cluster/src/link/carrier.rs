@@ -134,8 +134,8 @@ impl Carrier {
         new
     }
 
-    /// Carries frames until the connection closes.
-    pub async fn run(&mut self, channel: Channel) {
+    /// Carries frames until the connection closes. `count_write` is called for each flush of queued frames.
+    pub async fn run(&mut self, channel: Channel, count_write: &(dyn Fn() + Sync)) {
         let Channel { sender, receiver } = channel;
         if !std::mem::take(&mut self.has_sent_hello) {
             let (own, peer, received) = (self.number, 0, 0);
@@ -154,6 +154,7 @@ impl Carrier {
             link: &self.link,
             state: &self.state,
             sender: &sender,
+            count_write,
         };
         tokio::select! {
             _ = connection.write(&mut self.outgoing) => {}
@@ -175,6 +176,7 @@ struct Connection<'a> {
     link: &'a Link,
     state: &'a Mutex<ResumeState>,
     sender: &'a ChannelSender,
+    count_write: &'a (dyn Fn() + Sync),
 }
 
 impl Connection<'_> {
@@ -236,6 +238,7 @@ impl Connection<'_> {
             }
         }
         self.sender.flush();
+        (self.count_write)();
         pace.flushed(Instant::now());
         outgoing.recv().await
     }

@@ -289,6 +289,9 @@ impl KeeperDuties for Process {
         std::panic::resume_unwind(Box::new("the process has ended"));
     }
 
+    // The simulation has no metrics.
+    fn count_write(&self) {}
+
     // The simulation ignores the wires that other members open.
     fn opened(self: Arc<Self>, _: Bytes, _: WireEnd) {}
 

@@ -33,6 +33,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Pipe for T {}
 #[derive(Default)]
 struct Outgoing {
     unwritten: BytesMut,
+    /// The number of frames in `unwritten`.
+    unwritten_frames: u64,
     /// The writer has been woken, and will take `unwritten`.
     is_woken: bool,
     /// `unwritten` has a frame that must be flushed at once.
@@ -47,6 +49,11 @@ struct Outgoing {
 }
 
 impl Outgoing {
+    fn add(&mut self, frame: &Frame) {
+        frame.encode(&mut self.unwritten);
+        self.unwritten_frames += 1;
+    }
+
     fn bytes(&self) -> usize {
         self.unwritten.len() + self.written_bytes
     }
@@ -67,15 +74,16 @@ impl Outgoing {
         }
     }
 
-    /// Takes the unwritten bytes, and returns whether they are urgent.
-    fn take_unwritten(&mut self) -> (Bytes, bool) {
+    /// Takes the unwritten bytes. Also returns the number of their frames, and whether they are urgent.
+    fn take_unwritten(&mut self) -> (Bytes, u64, bool) {
         self.is_woken = false;
         let unwritten = self.unwritten.split().freeze();
         if !unwritten.is_empty() {
             self.written_bytes += unwritten.len();
             self.written.push_back(unwritten.clone());
         }
-        (unwritten, std::mem::take(&mut self.is_urgent))
+        let frames = std::mem::take(&mut self.unwritten_frames);
+        (unwritten, frames, std::mem::take(&mut self.is_urgent))
     }
 }
 
@@ -127,7 +135,7 @@ impl Channel {
     /// Sends a frame, regardless of the backlog.
     pub fn send(&self, frame: &Frame) {
         let mut out = self.out.lock();
-        frame.encode(&mut out.unwritten);
+        out.add(frame);
         out.is_urgent = true;
         self.wake(&mut out);
     }
@@ -135,7 +143,7 @@ impl Channel {
     /// Like [`Channel::send`], for a frame that no delivery is waiting for. The link may hold it back briefly.
     pub fn send_soon(&self, frame: &Frame) {
         let mut out = self.out.lock();
-        frame.encode(&mut out.unwritten);
+        out.add(frame);
         self.wake(&mut out);
     }
 
@@ -193,19 +201,19 @@ impl Channel {
                         && std::ptr::eq(&last_stanza[..], &stanza[..])
                 });
         if is_repeat {
-            Frame::PushAgain(key).encode(&mut out.unwritten);
+            out.add(&Frame::PushAgain(key));
         } else {
             out.last_push = Some((origin, position, stanza.clone()));
-            Frame::Push(key, origin, position, stanza.clone()).encode(&mut out.unwritten);
+            out.add(&Frame::Push(key, origin, position, stanza.clone()));
         }
         true
     }
 
-    /// Writes the channel's frames to a connection until it breaks. `count_written` counts the new bytes of each write.
+    /// Writes the channel's frames to a connection until it breaks. `count_written` gets the new bytes and frames of each write.
     pub async fn write_to(
         &self,
         pipe: Box<dyn Pipe>,
-        count_written: impl Fn(usize),
+        count_written: impl Fn(usize, u64),
     ) -> io::Result<()> {
         let (mut reading, mut writing) = tokio::io::split(pipe);
         let confirmed = reading.read_u64().await?;
@@ -226,8 +234,8 @@ impl Channel {
                 writing.write_all(&bytes).await?;
             }
             loop {
-                let (unwritten, is_urgent) = self.out.lock().take_unwritten();
-                count_written(unwritten.len());
+                let (unwritten, frames, is_urgent) = self.out.lock().take_unwritten();
+                count_written(unwritten.len(), frames);
                 Pause::ChannelWrite.sleep().await;
                 writing.write_all(&unwritten).await?;
                 if is_urgent {

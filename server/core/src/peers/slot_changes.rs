@@ -278,9 +278,10 @@ async fn keep_connected(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
             let (metrics, is_own) = (shared.metrics.clone(), run == shared.own);
             drop(shared);
             if let Some(pipe) = pipe {
-                let count = |bytes| {
+                let count = |bytes: usize, frames: u64| {
                     if !is_own {
                         metrics.between_homes_bytes.inc_by(bytes as u64);
+                        metrics.peer_messages.inc_by(frames);
                     }
                 };
                 let _ = peer.channel.write_to(pipe, count).await;
