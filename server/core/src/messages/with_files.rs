@@ -3,7 +3,7 @@
 use eider_storage::{AccountId, ArchiveFilter, ArchivePage, Error, PageRequest, Storage};
 use eider_xmpp::ns;
 use eider_xmpp::payload::hints::is_encrypted;
-use eider_xmpp::payload::visible::{Visible, announced_file, is_retraction, visible};
+use eider_xmpp::payload::visible::{Visible, announced_file, is_edit, is_retraction, visible};
 use eider_xmpp::stanza::{Child, Stanza};
 use futures_util::future::BoxFuture;
 
@@ -11,6 +11,8 @@ use super::selection;
 
 /// The namespace of XEP-0385.
 const MEDIA_SHARING: &str = "urn:xmpp:sims:1";
+/// The namespace in which Eider's client library marks the text that belongs to a file.
+const EIDER_CLIENT: &str = "urn:eider:client:0";
 /// The link of an encrypted file has at least 99 bytes, of which 88 are its key (XEP-0454). This is their length in Base64.
 const ENCRYPTED_LINK_CHARS_MIN: usize = 132;
 
@@ -32,15 +34,17 @@ fn may_be_encrypted_file(stanza: &Stanza) -> bool {
     }
 }
 
-/// A retraction is included because the archive of an account may still have the retracted file.
+/// An edit or a retraction does not show whether it changes a file or a caption, so all are included.
 fn concerns_files(stanza: &Stanza) -> bool {
     stanza.children().any(is_file)
         || announced_file(stanza).is_some()
+        || stanza.has("caption", EIDER_CLIENT)
+        || is_edit(stanza)
         || is_retraction(stanza)
         || may_be_encrypted_file(stanza)
 }
 
-/// One page of files and retractions, within the limits of `selection::query`.
+/// One page of files and their changes, within the limits of `selection::query`.
 pub fn query<'a>(
     storage: &'a dyn Storage,
     owner: AccountId,

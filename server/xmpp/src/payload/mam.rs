@@ -49,7 +49,7 @@ pub struct Query {
     pub text: Option<String>,
     /// Whether messages that are only a read marker or a receipt are left out.
     pub omits_markers: bool,
-    /// Whether only the messages that may have a file are wanted, and retractions.
+    /// Whether only the messages that may have, describe or change a file are wanted.
     pub is_only_files: bool,
     /// Only the corrections, retractions and reactions that name one of these ids.
     pub changes_of: Option<Vec<String>>,
