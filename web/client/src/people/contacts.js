@@ -62,6 +62,11 @@ export class Contacts {
         return ['from', 'both'].includes(this.items.get(address)?.attrs.subscription ?? '');
     }
 
+    /** Whether the person has accepted the user's request. @param {string} address */
+    hasAccepted(address) {
+        return ['to', 'both'].includes(this.items.get(address)?.attrs.subscription ?? '');
+    }
+
     /** @param {string} address */
     removeRequest(address) {
         this.requests.set(this.requests.get().filter((other) => other !== address));

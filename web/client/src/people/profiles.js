@@ -26,10 +26,22 @@ export class Profiles {
     #hashes = new Map();
     /** @type {Map<string, {profile: Promise<Profile>, time: number}>} */
     #cache = new Map();
+    /** The names in contact requests from other servers. @type {Map<string, string>} */
+    #introductions = new Map();
+    /** Those whose profile was read before they accepted the user. Their server may have withheld it. @type {Set<string>} */
+    #strangers = new Set();
+    #contacts;
 
-    /** @param {import('../session.js').Session} session */
-    constructor(session) {
+    /** @param {import('../session.js').Session} session @param {import('./contacts.js').Contacts} contacts */
+    constructor(session, contacts) {
         this.#session = session;
+        this.#contacts = contacts;
+        contacts.renamed.on((addresses) => {
+            for (const address of addresses) {
+                if (contacts.hasAccepted(address) && this.#strangers.delete(address))
+                    this.changed.emit(address);
+            }
+        });
         this.changed.on((address) => this.#cache.delete(address));
         session.stanzas.on((stanza) => this.#receive(stanza));
     }
@@ -41,6 +53,13 @@ export class Profiles {
         const fromGroup = stanza.getChild('x', ns.MUC_USER);
         if (type === 'groupchat' && from === address && fromGroup?.getChild('status'))
             this.changed.emit(address);
+
+        // XEP-0172 §4.1. A local user's name comes from the server, which may have assigned it.
+        const name = type === 'subscribe' && nameIn(stanza);
+        if (name && domainOf(address) !== domainOf(this.#session.account)) {
+            this.#introductions.set(address, name);
+            this.changed.emit(address);
+        }
 
         const hash = stanza.getChild('x', ns.VCARD_UPDATE)?.getChild('photo')?.text();
         if (fromGroup || hash === undefined || hash === (this.#hashes.get(address) ?? '')) return;
@@ -69,10 +88,11 @@ export class Profiles {
     /** @param {string} address */
     async nickname(address) {
         if (domainOf(address) === this.#session.services?.rooms) return undefined;
+        this.#noteReading(address);
         const items = await itemsOf(
             this.#session.request('get', pubsub(xml('items', { node: ns.NICKNAME })), address),
         );
-        return items.at(-1)?.getChildText('nick')?.trim().slice(0, NAME_CHARACTERS) || undefined;
+        return nameIn(items.at(-1)) ?? this.#introductions.get(address);
     }
 
     /**
@@ -100,13 +120,23 @@ export class Profiles {
     }
 
     /** @param {string} address */
+    #noteReading(address) {
+        if (!this.#contacts.hasAccepted(address)) this.#strangers.add(address);
+    }
+
+    /** @param {string} address */
     async #card(address) {
         const connection = await this.#session.connected();
+        this.#noteReading(address);
         return connection
             .request('get', xml('vCard', { xmlns: ns.VCARD }), address)
             .catch(ignoreRefusal);
     }
 }
+
+/** @param {Element | undefined} parent */
+const nameIn = (parent) =>
+    parent?.getChildText('nick')?.trim().slice(0, NAME_CHARACTERS) || undefined;
 
 /** @param {Element | undefined} photo */
 function readPicture(photo) {
