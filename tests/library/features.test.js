@@ -212,6 +212,75 @@ describe("the API", { concurrency: 3 }, () => {
     });
   });
 
+  test("the search ignores accents, finds beginnings, and continues to the oldest", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const group = await anna.chat.groups.create({ name: "Trip" });
+    await anna.say(group, "Birthdays at the café");
+    await anna.say(bert, "Hello");
+    const texts = Array.from({ length: 55 }, (_, number) => `Café ${number}`);
+    await plainSession(server, bert.address, (exchange) =>
+      exchange([
+        ...texts.map(
+          (text) => `<message type='chat' to='${anna.address}'><body>${text}</body></message>`,
+        ),
+        "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+    const textsOf = (messages) => messages.map(({ text }) => text);
+    assert.deepEqual(textsOf(await anna.chat.search("birthday CAFE")), ["Birthdays at the café"]);
+
+    const newest = await anna.chat.searchInPages("caf");
+    assert.equal(newest.messages.length, 50);
+    const all = await newest.loadOlder();
+    assert.deepEqual(textsOf(all.messages).sort(), ["Birthdays at the café", ...texts].sort());
+    assert.equal(all.loadOlder, undefined);
+  });
+
+  test("a timeline of files reaches all of them without the texts between", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const names = Array.from({ length: 120 }, (_, number) => `${number}.jpg`);
+    const message = (content) => `<message type='chat' to='${anna.address}'>${content}</message>`;
+    await anna.say(bert, "Hello");
+    await anna.chat.close();
+    await plainSession(server, bert.address, (exchange) =>
+      exchange([
+        ...names.flatMap((name) => [
+          message(
+            `<body>File</body><x xmlns='jabber:x:oob'><url>https://example.org/${name}</url></x>`,
+          ),
+          message("<body>Small talk</body>"),
+        ]),
+        "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>",
+      ]),
+    );
+
+    const results = [];
+    class WatchedSocket extends WebSocket {
+      constructor(...parameters) {
+        super(...parameters);
+        this.on("message", (frame) => results.push(String(frame)));
+      }
+    }
+    const laptop = await (await deviceOf(t, bert, { WebSocket: WatchedSocket })).online();
+    const namesIn = (timeline) => timeline.get().messages.map(({ file }) => file.name);
+    const newest = laptop.with(anna).timeline({ onlyFiles: true });
+    await eventually(() => !newest.get().isLoading);
+    while (newest.get().hasOlder) await newest.loadOlder();
+    assert.deepEqual(namesIn(newest), names);
+
+    const oldest = laptop
+      .with(anna)
+      .timeline({ onlyFiles: true, around: newest.get().messages[0] });
+    await eventually(() => !oldest.get().isLoading);
+    while (oldest.get().hasNewer) await oldest.loadNewer();
+    assert.deepEqual(namesIn(oldest), names);
+    // The list of conversations has the last text.
+    assert.deepEqual(
+      results.filter((frame) => frame.includes("Small talk") && !frame.includes("<entry")),
+      [],
+    );
+  });
+
   test("the total of unread messages leaves out muted conversations", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");
     await Promise.all([bert.say(anna, "1"), bert.say(anna, "2"), carla.say(anna, "3")]);

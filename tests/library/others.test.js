@@ -1,11 +1,15 @@
-// Other implementations: slixmpp as a contact, and as the other occupant of a room on Prosody.
+// Other implementations: slixmpp as a contact, and as the other occupant of a room on Prosody, and a user of Prosody.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { archivedTexts, deviceOf, equals, people, REPOSITORY } from "./support/devices.js";
+import { prosodyUser } from "./support/prosody-user.js";
 import { daemon, Eider, eventually, PASSWORD, run, scratch } from "./support/servers.js";
 
 const ROOM = "room@rooms.prosody.test";
+const ROMEO = { address: "romeo@prosody.test", password: "secret", port: 21222 };
 const directory = scratch();
 await run(
   "openssl",
@@ -15,11 +19,20 @@ await run(
   ),
   { cwd: directory },
 );
+const notifications = [];
+createServer(async (request, response) => {
+  notifications.push((await json(request)).notification);
+  response.end();
+})
+  .listen(22001, "127.0.0.1")
+  .unref();
+const webhook = `kind = "webhook", name = "fcm", url = "http://127.0.0.1:22001/", key = "whsec_${"eHh4".repeat(8)}"`;
 const server = await new Eider({
   options: `listeners.s2s = [{ address = "127.0.0.1", port = 5269 }]
     federation.name_server = "127.0.0.1:53"
     federation.ca_file = "${directory}/crt"
-    federation.domains = [{ name = "prosody.test", address = "127.0.0.1", port = 21269 }]`,
+    federation.domains = [{ name = "prosody.test", address = "127.0.0.1", port = 21269 }]
+    push.services = [{ ${webhook}, include = ["sender", "text", "badge"] }]`,
 }).start();
 const ca = `${server.directory}/data/ca.pem`;
 
@@ -29,8 +42,10 @@ writeFileSync(
   data_path = "${directory}"
   certificates = "${directory}"
   log = { info = "*console" }
-  modules_enabled = { "tls", "saslauth", "dialback", "disco", "ping", "s2s_bidi" }
-  modules_disabled = { "c2s" }
+  modules_enabled = { "tls", "saslauth", "dialback", "disco", "ping", "s2s_bidi", "roster", "pep", "vcard_legacy" }
+  c2s_ports = { ${ROMEO.port} }
+  c2s_require_encryption = false
+  allow_unencrypted_plain_auth = true
   interfaces = { "127.0.0.1" }
   s2s_ports = { 21269 }
   ssl = { key = "${directory}/key", certificate = "${directory}/crt", cafile = "${ca}" }
@@ -39,6 +54,11 @@ writeFileSync(
   modules_enabled = { "muc_mam", "s2s_bidi" }
   muc_room_locking = false`,
 );
+await run("prosodyctl", [
+  ...["--config", `${directory}/prosody.cfg.lua`, "register"],
+  ...ROMEO.address.split("@"),
+  ROMEO.password,
+]);
 daemon(`${directory}/prosody.log`, ["prosody", "-F", "--config", `${directory}/prosody.cfg.lua`]);
 await eventually(async () => (await run("ss", ["-ltn"])).stdout.includes(":21269"), 200);
 
@@ -140,4 +160,109 @@ test("other implementations", async (t) => {
     await eventually(() => !anna.timeline("nobody@prosody.test").get().isLoading);
     await equals(states, [["failed", "service-unavailable"]]);
   });
+});
+
+test("a user and a private group on Prosody", async (t) => {
+  const FAMILY = "family@rooms.prosody.test";
+  const MUC = "http://jabber.org/protocol/muc";
+  const [anna, bert] = await people(t, server, "anna", "bert");
+  const romeo = await prosodyUser(t, ROMEO);
+  const say = (text, more = "") =>
+    romeo.send(`<message type='groupchat' to='${FAMILY}'><body>${text}</body>${more}</message>`);
+  const notified = (text) =>
+    eventually(() => notifications.find((one) => JSON.stringify(one).includes(text)) ?? false);
+  // Prosody cannot look Eider up, so it uses the connections that these requests open.
+  for (const domain of ["prosody.test", "rooms.prosody.test"]) {
+    const query = { name: "query", attrs: { xmlns: "http://jabber.org/protocol/disco#info" } };
+    await eventually(() => anna.chat.request("get", query, domain), 500);
+  }
+
+  await t.test(
+    "he has a name in his request, and his profile once both have accepted",
+    async () => {
+      const nick = (name) => `<nick xmlns='http://jabber.org/protocol/nick'>${name}</nick>`;
+      const items = {
+        "http://jabber.org/protocol/nick": nick("Romeo Montague"),
+        "urn:xmpp:avatar:data": "<data xmlns='urn:xmpp:avatar:data'>cGljdHVyZQ==</data>",
+        "urn:xmpp:avatar:metadata":
+          "<metadata xmlns='urn:xmpp:avatar:metadata'><info id='1' type='image/png' bytes='7'/></metadata>",
+      };
+      for (const [node, item] of Object.entries(items))
+        await romeo.ask(
+          `<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='${node}'><item id='1'>${item}</item></publish></pubsub>`,
+        );
+      const profile = async () => {
+        const { name, picture } = await anna.chat.people.profile(ROMEO.address);
+        return [name, await picture?.text()];
+      };
+
+      romeo.send(`<presence type='subscribe' to='${anna.address}'>${nick("Romeo")}</presence>`);
+      await equals(anna.chat.people.requests.get, [ROMEO.address]);
+      assert.deepEqual(await profile(), ["Romeo", undefined]);
+      await anna.chat.people.add(ROMEO.address);
+      await romeo.gets(/type='subscribe'/);
+      romeo.send(`<presence type='subscribed' to='${anna.address}'/>`);
+      await equals(profile, ["Romeo Montague", "picture"]);
+    },
+  );
+
+  await t.test("she accepts his invitation, and finds the group's words and files", async () => {
+    romeo.send(`<presence to='${FAMILY}/Romeo'><x xmlns='${MUC}'/></presence>`);
+    const fields = Object.entries({
+      FORM_TYPE: `${MUC}#roomconfig`,
+      "muc#roomconfig_membersonly": 1,
+      "muc#roomconfig_persistentroom": 1,
+    }).map(([name, value]) => `<field var='${name}'><value>${value}</value></field>`);
+    await romeo.ask(
+      `<query xmlns='${MUC}#owner'><x xmlns='jabber:x:data' type='submit'>${fields.join("")}</x></query>`,
+      FAMILY,
+    );
+    const url = "https://prosody.test/lake.jpg";
+    say(url, `<x xmlns='jabber:x:oob'><url>${url}</url></x>`);
+    say("The Café's door code is 4711");
+    for (let count = 0; count < 60; count++) say(`Small talk ${count}`);
+    romeo.send(
+      `<message to='${FAMILY}'><x xmlns='${MUC}#user'><invite to='${anna.address}'/></x></message>`,
+    );
+    await equals(() => anna.chat.groups.invitations.get().map(({ group }) => group), [FAMILY]);
+    await anna.chat.groups.join(FAMILY);
+    anna.with(FAMILY).markRead(await anna.sees(FAMILY, "Small talk 59"));
+    await equals(anna.chat.unread.get, 0);
+
+    const found = await anna.chat.search("cafe do", { conversation: FAMILY });
+    assert.deepEqual(
+      found.map(({ text }) => text),
+      ["The Café's door code is 4711"],
+    );
+    const files = anna.with(FAMILY).timeline({ onlyFiles: true });
+    await equals(() => files.get().messages.map(({ file }) => file.url), [url]);
+    files.close();
+  });
+
+  await t.test(
+    "her closed app is notified of the group, and the badge omits its notices",
+    async () => {
+      romeo.send(
+        `<message type='chat' to='${FAMILY}/${anna.address.split("@")[0]}'><body>A secret</body></message>`,
+      );
+      await eventually(() =>
+        anna.chat.conversations.get().some(({ latest }) => latest?.text === "A secret"),
+      );
+      await anna.chat.push.enable({ service: "fcm", token: "her-phone" });
+      await eventually(() => anna.sent.some((frame) => frame.includes('resume="true"')));
+      await anna.online();
+      await anna.say(FAMILY, "See you later");
+      await anna.chat.close();
+
+      say("Dinner is ready");
+      await notified("Dinner is ready");
+      await bert.say(anna, "One message");
+      // An alert does not wait long for its badge, which then follows by itself.
+      await equals(() => notifications.findLast(({ badge }) => badge !== undefined)?.badge, 1);
+
+      anna.start();
+      await anna.sees(FAMILY, "Dinner is ready");
+      await anna.say(FAMILY, "Coming");
+    },
+  );
 });

@@ -97,14 +97,13 @@ export interface Chat {
     /** Reports the conversation in which a retraction arrives, so that the app can close its notifications. */
     onRetraction(listener: (conversation: string) => void): () => void;
     /**
-     * The newest 50 messages with these words, without their quotations. A remote group is searched only if it is named. A named
-     * conversation that is or was encrypted, or any with `onDevice`, is searched on the device, so the server does not get the
-     * words. That covers the newest 1,000 rows of its archive.
+     * The newest 50 messages with these words or their beginnings, whatever their accents, and without their quotations. A remote
+     * group is searched only if it is named. It is then searched on the device, so the server does not get the words. So is a named
+     * conversation that is or was encrypted, and any with `onDevice`. That covers the newest 1,000 rows of its archive.
      */
-    search(
-        words: string,
-        options?: { conversation?: string; onDevice?: boolean },
-    ): Promise<Message[]>;
+    search(words: string, options?: SearchOptions): Promise<Message[]>;
+    /** The same search, which can be continued to the start of the archive. */
+    searchInPages(words: string, options?: SearchOptions): Promise<SearchResults>;
     /** The size of the largest file that the server accepts, if it has stated that. */
     maxFileBytes(): number | undefined;
 
@@ -126,6 +125,18 @@ export interface Chat {
     close(): Promise<void>;
     /** Removes the account from the store, with its outbox. Returns whether the server has dropped token, push and keys. */
     logout(): Promise<boolean>;
+}
+
+export interface SearchOptions {
+    conversation?: string;
+    onDevice?: boolean;
+}
+
+export interface SearchResults {
+    /** The newest first. */
+    messages: Message[];
+    /** Returns these messages and up to 50 more. It is missing once everything has been searched. */
+    loadOlder?(): Promise<SearchResults>;
 }
 
 export interface Flags {
@@ -229,11 +240,8 @@ export interface Mention {
 
 export interface Conversation {
     readonly address: string;
-    /**
-     * Opens the newest messages, or those around a search result. Close it when it leaves the screen. `events` adds those that
-     * have an `event`.
-     */
-    timeline(options?: { around?: Message; events?: boolean }): Timeline;
+    /** Opens the newest messages. Close it when it leaves the screen. */
+    timeline(options?: TimelineOptions): Timeline;
 
     /** Resolves with the message's key once it is in the outbox. Edits, reactions and retractions are queued there too. */
     send(content: Content, options?: SendOptions): Promise<string>;
@@ -282,6 +290,18 @@ export interface Conversation {
     readonly typing: Live<readonly string[]>;
     /** Call it for each keystroke. It limits the rate itself. */
     setTyping(isTyping: boolean): void;
+}
+
+export interface TimelineOptions {
+    /** Opens the messages around this one instead, for example a search result. */
+    around?: Message;
+    /** Adds the messages that have an `event`. */
+    events?: boolean;
+    /**
+     * Has only the files and their captions, for a gallery. Their reactions and read state are incomplete. The texts between them
+     * are not downloaded, except from a remote group, or if they are encrypted and long enough to be a file's link.
+     */
+    onlyFiles?: boolean;
 }
 
 export interface TimelineState {
@@ -491,7 +511,10 @@ export interface Groups {
 export interface Push {
     /** The `applicationServerKey` for `pushManager.subscribe`. */
     key(): Promise<string>;
-    /** Takes a browser's `subscription.toJSON()`, or a phone's token. Call it after each `createChat`. A logout ends it. */
+    /**
+     * Takes a browser's `subscription.toJSON()`, or a phone's token. Call it after each `createChat`. A logout ends it. If the user
+     * has a private group on another server, the session stays in it for some days after the app has closed.
+     */
     enable(target: { endpoint?: string; keys?: Record<string, string> } | PushToken): Promise<void>;
     /** `node` selects a registration (XEP-0357) that another client has made, instead of this device's. */
     disable(node?: string): Promise<void>;

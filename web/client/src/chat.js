@@ -6,10 +6,11 @@ import { ChatError, expectReturn, ignoreRefusal, logUnexpected, skipFailure } fr
 import { GroupActions } from './groups/actions.js';
 import { Groups } from './groups/groups.js';
 import { followInviters } from './groups/inviters.js';
+import { waitInRemoteGroups } from './groups/waiting.js';
 import { Entries } from './list/entries.js';
 import { List } from './list/list.js';
 import { Unlisted } from './list/unlisted.js';
-import { derive } from './live.js';
+import { derive, Value } from './live.js';
 import { announceMessages } from './messages/announce.js';
 import { Archive } from './messages/archive.js';
 import { Feed } from './messages/feed.js';
@@ -49,14 +50,15 @@ import { Job } from './tasks.js';
 /** @type {typeof api.createChat} */
 export function createChat(options) {
     const session = new Session(checkOptions(options));
-    const profiles = new Profiles(session);
+    const contacts = new Contacts(session);
+    const profiles = new Profiles(session, contacts);
     const groups = new Groups(session, profiles);
     const feed = new Feed(session, groups);
     const base = {
         session,
         groups,
         feed,
-        contacts: new Contacts(session),
+        contacts,
         profiles,
         entries: new Entries({ session, groups }),
     };
@@ -66,7 +68,12 @@ export function createChat(options) {
     const parts = { ...base, markers, names: new Names(base), unlisted, outbox: new Outbox(base) };
     const { summaries, isCurrent } = new List(parts);
     const search = new Search(parts);
-    const push = pushActions(session);
+    /** @type {api.Chat['searchInPages']} */
+    const searchInPages = async (words, { conversation, onDevice } = {}) =>
+        search.find(words, conversation && normalise(conversation), onDevice);
+    const hasPush = new Value(/** @type {boolean | undefined} */ (undefined));
+    const push = pushActions(session, hasPush);
+    waitInRemoteGroups(parts, hasPush);
     session.prepare = async () => {
         const extension = /** @type {import('./cipher.js').Extension | undefined} */ (
             await options.encryption
@@ -112,8 +119,8 @@ export function createChat(options) {
             feed.arrived.on(
                 ({ record }) => record.kind === 'retraction' && listener(record.conversation),
             ),
-        search: async (words, { conversation, onDevice } = {}) =>
-            search.find(words, conversation && normalise(conversation), onDevice),
+        search: async (words, selection) => (await searchInPages(words, selection)).messages,
+        searchInPages,
         maxFileBytes: () =>
             (session.services ?? session.storage.device.get()?.services)?.fileBytesMax,
         people: peopleActions(parts),

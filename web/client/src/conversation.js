@@ -48,7 +48,7 @@ function withText(message, text) {
 export class Conversation {
     #parts;
     #typing;
-    /** The open ones. @type {Set<Timeline>} */
+    /** The open ones that have all messages. @type {Set<Timeline>} */
     #timelines = new Set();
     #isEndingMark = false;
     /** Calls enter the outbox in their order, although a file takes longer to store. */
@@ -66,13 +66,13 @@ export class Conversation {
         );
     }
 
-    /** @param {{around?: api.Message, events?: boolean}} options */
+    /** @param {api.TimelineOptions} options */
     timeline(options = {}) {
         /** @type {Timeline} */
         const timeline = new Timeline(this.#parts, this.address, options, () =>
             this.#timelines.delete(timeline),
         );
-        this.#timelines.add(timeline);
+        if (!options.onlyFiles) this.#timelines.add(timeline);
         return timeline;
     }
 

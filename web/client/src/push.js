@@ -28,8 +28,12 @@ function fieldsOf(target) {
     };
 }
 
-/** @param {import('./session.js').Session} session @returns {import('../api.js').Push} */
-export function pushActions(session) {
+/**
+ * @param {import('./session.js').Session} session
+ * @param {import('./live.js').Value<boolean | undefined>} hasPush
+ * @returns {import('../api.js').Push}
+ */
+export function pushActions(session, hasPush) {
     /** @type {Record<string, string | undefined> | undefined} */
     let enabled;
     const service = { xmlns: ns.PUSH, jid: domainOf(session.account) };
@@ -45,6 +49,7 @@ export function pushActions(session) {
             fields ? xml('enable', attrs, form(fields)) : xml('disable', attrs),
         );
         enabled = fields;
+        hasPush.set(Boolean(fields));
     }
     const renewal = new Job(session, async () => enabled && register(enabled));
     session.online.on(() => renewal.schedule());

@@ -153,6 +153,7 @@ export class Session {
         this.#endPause();
         const saving = Promise.all(this.savers.map((save) => save()));
 
+        if (this.isLoggingOut && this.#attempt) this.#attempt.waits = false;
         const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
         await Promise.all(
             [...this.#connections].map((connection) =>
@@ -228,6 +229,7 @@ export class Session {
         });
 
         try {
+            connection.waits = connection.isResumable = Boolean(this.storage.device.get()?.waits);
             await this.#login.bind(connection, this.storage.tab);
             // The stored addresses save two round trips before the first list.
             this.services ??= this.storage.device.get()?.services;

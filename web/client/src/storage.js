@@ -16,6 +16,7 @@ import { serial } from './tasks.js';
  * @property {string[]} tokens
  * @property {import('./protocol/discovery.js').Services} [services]
  * @property {number} [clockOffsetMs] How far the server's clock is ahead.
+ * @property {boolean} [waits] Whether its sessions stay in remote groups. See groups/waiting.js.
  *
  * @typedef {{conversation: string, text: string}} Draft
  * @typedef {{group: string, name?: string, from: string, reason?: string, password?: string, isMember?: boolean,

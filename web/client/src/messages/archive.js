@@ -64,23 +64,31 @@ export class Archive {
     #groups;
     #address;
     #group;
+    #selectsFiles;
 
     /**
      * @param {Connection} connection
      * @param {import('../groups/groups.js').Groups} groups
      * @param {string} [address] A conversation. Without it, the archive has all one-to-one chats.
+     * @param {{onlyFiles?: boolean}} [options] The archive may then leave out the rows that do not concern a file.
      */
-    constructor(connection, groups, address) {
+    constructor(connection, groups, address, { onlyFiles = false } = {}) {
         this.#connection = connection;
         this.#groups = groups;
         this.#address = address;
         this.#group = address ? groups.find(address) : undefined;
+        this.#selectsFiles = onlyFiles && this.#group?.isLocal !== false;
     }
 
     /** @param {Query} query */
     async page(query) {
-        const { rows, isComplete } = await this.rawPage(query);
-        return { rows: await decryptRows(this.#groups.cipher, rows), isComplete };
+        const page = await this.rawPage(query).catch((error) => {
+            // Eider 0.5 cannot select files.
+            if (!this.#selectsFiles || error.code !== 'feature-not-implemented') throw error;
+            this.#selectsFiles = false;
+            return this.rawPage(query);
+        });
+        return { ...page, rows: await decryptRows(this.#groups.cipher, page.rows) };
     }
 
     /** @param {Query} query */
@@ -93,6 +101,7 @@ export class Archive {
             start: since === undefined ? undefined : new Date(since).toISOString(),
             '{urn:xmpp:fulltext:0}fulltext': words,
             '{urn:eider:mam:0}changes-of': changesOf,
+            '{urn:eider:mam:0}only-files': this.#selectsFiles && !changesOf ? 'true' : undefined,
         });
         const paging = xml(
             'set',
@@ -128,9 +137,14 @@ export class Archive {
             before === undefined
                 ? 0
                 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
+        const isLast = isTrue(fin?.attrs.complete);
+        const first = isLast ? undefined : fin?.getChild('set')?.getChildText('first');
+        const compared = fin?.getChild('whole-words', ns.EIDER_MAM)?.attrs.beyond;
         return {
             rows: rows.slice(deleted),
-            isComplete: isTrue(fin?.attrs.complete) || rows.length === 0 || deleted > 0,
+            isComplete: isLast || rows.length === 0 || deleted > 0,
+            /** Where a search continues backwards, which it can after an empty page too. */
+            olderBefore: deleted > 0 ? undefined : (compared ?? first ?? undefined),
         };
     }
 
@@ -138,13 +152,14 @@ export class Archive {
      * Reads backwards from the end, up to and including a wanted row. Unlike a query for the rows after an id, this notices if
      * that row has been deleted or hidden.
      * @param {(row: Row) => boolean} isWanted
+     * @param {string} end The id before which it starts instead.
      * @returns {Promise<{rows: Row[], isFound: boolean, isComplete: boolean}>}
      */
-    async backTo(isWanted, rowsMax = Infinity) {
+    async backTo(isWanted, rowsMax = Infinity, end = '') {
         /** @type {Row[]} */
         let rows = [];
         for (let max = 4; ; max = Math.min(max * 5, PAGE_ROWS_MAX)) {
-            const before = rows[0]?.id ?? '';
+            const before = rows[0]?.id ?? end;
             const page = await this.page({ before, max });
             const position = page.rows.map(isWanted).lastIndexOf(true);
             rows = [...page.rows.slice(Math.max(position, 0)), ...rows];

@@ -21,6 +21,15 @@ const CATCH_UP_ROWS_MAX = 500;
 const STEP_MESSAGES = 20;
 const STEP_PAGES_MAX = 20;
 
+/** @param {MessageRecord} record */
+const hasFile = (record) => record.kind === 'message' && Boolean(record.content.file);
+
+/** @param {MessageRecord} record */
+const concernsFiles = (record) =>
+    record.kind === 'retraction' ||
+    (record.kind === 'message' &&
+        Boolean(record.content.file || record.content.captionOf || record.target));
+
 /** @returns {{records: MessageRecord[], covered: Set<Row>}} */
 const noChanges = () => ({ records: [], covered: new Set() });
 
@@ -41,6 +50,7 @@ export class Timeline {
     #address;
     #around;
     #showsEvents;
+    #onlyFiles;
     /** @type {Row[]} */
     #rows = [];
     /** @type {MessageRecord[]} */
@@ -59,15 +69,16 @@ export class Timeline {
     /**
      * @param {import('../chat.js').Parts} parts
      * @param {string} address
-     * @param {{around?: api.Message, events?: boolean}} options
+     * @param {api.TimelineOptions} options
      * @param {() => void} onClose
      */
-    constructor(parts, address, { around, events = false }, onClose) {
+    constructor(parts, address, { around, events = false, onlyFiles = false }, onClose) {
         const { session, feed, groups, outbox } = parts;
         this.#parts = parts;
         this.#address = address;
         this.#around = around?.ids.stanza;
         this.#showsEvents = events;
+        this.#onlyFiles = onlyFiles;
         this.#sync = new Job(session, (connection) =>
             this.#inTurn(() => this.#synchronise(connection)),
         );
@@ -105,7 +116,7 @@ export class Timeline {
 
     /** @param {import('./feed.js').Arrival & {isArchived: boolean}} arrival */
     #receive({ record, stanza, isDelayed, isArchived }) {
-        if (record.kind === 'other') return;
+        if (record.kind === 'other' || (this.#onlyFiles && !concernsFiles(record))) return;
         if (isArchived) {
             if (!isDelayed) this.#live.push(record);
             // Only the archive has the position of the user's own message, and the address behind a nickname for a subscriber.
@@ -139,7 +150,9 @@ export class Timeline {
         const group = this.#parts.groups.find(this.#address);
         // Reading must not undo a kick.
         if (group?.membership !== 'removed') await group?.ready(connection).catch(ignoreRefusal);
-        return new Archive(connection, this.#parts.groups, this.#address);
+        return new Archive(connection, this.#parts.groups, this.#address, {
+            onlyFiles: this.#onlyFiles,
+        });
     }
 
     /** @param {Connection} connection */
@@ -219,8 +232,8 @@ export class Timeline {
             this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
             this.#window[side] = !isComplete;
             if (isComplete) return;
-            messages += recordsOf(rows).filter(
-                (record) => record.kind === 'message' && !record.target,
+            messages += recordsOf(rows).filter((record) =>
+                this.#onlyFiles ? hasFile(record) : record.kind === 'message' && !record.target,
             ).length;
         }
     }
@@ -262,6 +275,7 @@ export class Timeline {
             messages = messages.filter((message) => ids.has(message.ids.stanza));
         }
         if (!this.#showsEvents) messages = messages.filter((message) => !message.event);
+        if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
         this.#state.set({
             ...this.#window,
             messages: reuse(this.get().messages, messages, (message) => message.key),

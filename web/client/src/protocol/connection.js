@@ -33,6 +33,10 @@ export class Connection {
     stanzaBytesMax = Infinity;
     /** Whether `check` has had no answer. */
     isInDoubt = false;
+    /** Whether the login has asked the server to keep the session if the connection ends. */
+    isResumable = false;
+    /** Whether `close` leaves the session there too. */
+    waits = false;
 
     #socket;
     /** The counters of XEP-0198. */
@@ -155,10 +159,10 @@ export class Connection {
         return cancel;
     }
 
-    /** Ends the session cleanly. The server then expects no resends. */
+    /** Ends the session cleanly, unless it `waits`. The server then expects no resends. */
     async close() {
-        if (this.fullAddress) {
-            this.#acknowledge();
+        if (this.fullAddress) this.#acknowledge();
+        if (this.fullAddress && !this.waits) {
             this.send(xml('close', { xmlns: ns.FRAMING }));
             await this.next((element) => element.is('close'), 1000).catch(() => {});
         }

@@ -14,6 +14,8 @@ import * as ns from './ns.js';
 
 /** If two logins replace a token at once, only one of the new tokens is valid. The device therefore keeps several. */
 const TOKENS_KEPT = 3;
+/** The shortest time that the server allows. It extends that while the session is the one that has enabled push. */
+const RESUME_SECONDS = 60;
 const TOKEN_MECHANISM = 'HT-SHA-256-NONE';
 const REFUSED_TOKEN = ['credentials-expired', 'not-authorized', 'invalid-mechanism'];
 
@@ -51,7 +53,11 @@ export class Login {
             );
 
         const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
-        const enable = [ns.CARBONS, ns.SM].map((xmlns) => xml('enable', { xmlns }));
+        const resumption = connection.isResumable && { resume: true, max: RESUME_SECONDS };
+        const enable = [
+            xml('enable', { xmlns: ns.CARBONS }),
+            xml('enable', { xmlns: ns.SM, ...resumption }),
+        ];
         const bind = xml('bind', { xmlns: ns.BIND }, xml('tag', {}, tag), enable);
         const offersTokens = Boolean(offer.getChild('inline')?.getChild('fast', ns.FAST));
         const features = connection.next((element) => element.is('features'));

@@ -20,6 +20,7 @@ export const DISCO_ITEMS = 'http://jabber.org/protocol/disco#items';
 export const DISPLAYED = 'urn:xmpp:mds:displayed:0';
 export const EIDER_CARBONS = 'urn:eider:carbons:0';
 export const EIDER_CLIENT = 'urn:eider:client:0';
+export const EIDER_MAM = 'urn:eider:mam:0';
 export const EIDER_MEMBERSHIP = 'urn:eider:membership:0';
 export const EIDER_MUCSUB = 'urn:eider:mucsub:0';
 export const EIDER_NAMES = 'urn:eider:names:0';
