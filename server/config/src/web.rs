@@ -10,7 +10,8 @@ section! {
     /// Settings of the web listeners.
     pub struct Web {
         /// Origins of the web pages that may use the server (CORS), for example `https://chat.example.org`. An empty list
-        /// allows every origin. No cookie logs a user in, so a page can do nothing without the user's password.
+        /// allows every origin, and the server's own is always allowed. No cookie logs a user in, so a page can do nothing
+        /// without the user's password.
         pub allowed_origins: Vec<String> = Vec::new(),
         /// The port at which browsers reach the server, for use in URLs. If unset, it is the port of the first web listener
         /// with TLS, or 443 if all web listeners are behind proxies.

@@ -21,6 +21,19 @@ pub fn allows(config: &Web, origin: Option<&HeaderValue>) -> bool {
     allowed.is_empty() || origin.is_none_or(listed)
 }
 
+/// Whether the origin of a request is the server's own address. React Native on Android sends that with each WebSocket. A page of
+/// another site cannot have it, because a WebSocket needs TLS for that name.
+pub fn is_own_origin(headers: &HeaderMap) -> bool {
+    let text = |name: header::HeaderName| headers.get(name)?.to_str().ok();
+    let origin = text(header::ORIGIN).and_then(|origin| origin.strip_prefix("https://"));
+    origin
+        .zip(text(header::HOST))
+        .is_some_and(|(origin, host)| {
+            let host = host.trim_end_matches(":443");
+            origin.trim_end_matches(":443").eq_ignore_ascii_case(host)
+        })
+}
+
 /// Whether this is a preflight request.
 pub fn is_preflight<B>(request: &Request<B>) -> bool {
     let method_header = header::ACCESS_CONTROL_REQUEST_METHOD;
@@ -55,5 +68,27 @@ pub fn allow(config: &Web, origin: Option<HeaderValue>, response: &mut HeaderMap
     if let Some(allowed) = allowed {
         response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
         response.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, ANY);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_requested_address_is_the_own_origin() {
+        for (origin, host, is_own) in [
+            ("https://chat.example", "chat.example", true),
+            ("https://Chat.example:443", "chat.example", true),
+            ("https://chat.example:5443", "chat.example:5443", true),
+            ("https://chat.example", "chat.example:5443", false),
+            ("http://chat.example", "chat.example", false),
+            ("https://shop.example", "chat.example", false),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::ORIGIN, HeaderValue::from_static(origin));
+            headers.insert(header::HOST, HeaderValue::from_static(host));
+            assert_eq!(is_own_origin(&headers), is_own, "{origin} at {host}");
+        }
     }
 }

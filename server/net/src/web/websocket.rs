@@ -105,7 +105,8 @@ async fn handshake(
     let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
         return refused(StatusCode::BAD_REQUEST, "Sec-WebSocket-Key is missing.\n");
     };
-    if !cors::allows(&config.borrow().web, headers.get(header::ORIGIN)) {
+    let is_listed = cors::allows(&config.borrow().web, headers.get(header::ORIGIN));
+    if !is_listed && !cors::is_own_origin(&headers) {
         return refused(
             StatusCode::FORBIDDEN,
             "This page's origin is not listed in web.allowed_origins.\n",
