@@ -10,7 +10,7 @@ pub mod origin_ids;
 pub mod pipeline;
 pub mod recent;
 pub mod retraction;
-mod selection;
+pub mod selection;
 pub mod stanza_ids;
 pub mod versions;
 pub mod with_files;

@@ -2,6 +2,7 @@
 
 mod deleted;
 mod ids;
+mod readers;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -87,6 +88,17 @@ pub struct ArchiveRequest<'a> {
     pub senders: Option<Senders>,
     /// Messages up to this position are hidden from the requester.
     pub hidden_up_to: Option<Position>,
+}
+
+impl ArchiveRequest<'_> {
+    /// Whether the requester may see the real sender of the row at this position of a room's archive.
+    fn shows_sender(&self, position: Position) -> bool {
+        match self.senders {
+            None | Some(Senders::Hidden) => false,
+            Some(Senders::After(boundary)) => position > boundary,
+            Some(Senders::All) => true,
+        }
+    }
 }
 
 /// The messages in a room's archive whose real sender a requester may see.
@@ -263,6 +275,12 @@ impl Archives {
         let requester = request.session.account.unwrap_or(request.owner);
         let limiter = self.limiter(requester, request.config.archive.queries_per_account);
         let _turn = limiter.acquire().await;
+        if readers::is_requested(request, &query) {
+            let found = readers::query(self, request, &filter, page).await;
+            let (found, readers) = found.map_err(|error| storage_error(&error))?;
+            let fin = self.send(request, &query, &page, found, deleted);
+            return Ok(Some(fin.with_child(readers)));
+        }
         let found = self.read(request.owner, &query, &filter, page).await;
         let found = found.map_err(|error| storage_error(&error))?;
 
@@ -435,16 +453,11 @@ impl Archives {
             tracing::error!(%account, position = row.pos.0, "cannot parse an archived message; it is left out of the results");
             return None;
         };
-        let shows_sender = match request.senders {
-            None | Some(Senders::Hidden) => false,
-            Some(Senders::After(boundary)) => row.pos > boundary,
-            Some(Senders::All) => true,
-        };
         // An imported message keeps the id and the time that it had on the old server.
         let old_id = imported_id(&stored, request.archive.as_str());
         let is_imported = old_id.is_some() || row.pos.is_imported();
         let original_time = is_imported.then(|| imported_time(&stored, request.archive.as_str()));
-        if shows_sender {
+        if request.shows_sender(row.pos) {
             stored = stored.rewrite().append(&sender(row)).build();
         }
         let result = Element::new("result", ns::MAM)

@@ -17,7 +17,7 @@ const CHANGES_OF: &str = "{urn:eider:mam:0}changes-of";
 /// Eider's own field, which selects the messages with files.
 const ONLY_FILES: &str = "{urn:eider:mam:0}only-files";
 /// The namespace of Eider's additions.
-const EIDER_MAM: &str = "urn:eider:mam:0";
+pub const EIDER_MAM: &str = "urn:eider:mam:0";
 
 /// The most ids that one query may name.
 pub const MAX_IDS: usize = 256;
@@ -49,6 +49,8 @@ pub struct Query {
     pub text: Option<String>,
     /// Whether messages that are only a read marker or a receipt are left out.
     pub omits_markers: bool,
+    /// Whether a room's markers are replaced by a list of readers. It is an element and not a field, so other servers ignore it.
+    pub wants_readers: bool,
     /// Whether only the messages that may have, describe or change a file are wanted.
     pub is_only_files: bool,
     /// Only the corrections, retractions and reactions that name one of these ids.
@@ -82,6 +84,7 @@ impl Query {
         let mut read = Query {
             query_id: query.attr("queryid").map(str::to_owned),
             node: query.attr("node").map(str::to_owned),
+            wants_readers: query.has("readers", EIDER_MAM),
             flip: query.has("flip-page", ns::MAM),
             set: query.child("set", ns::RSM).cloned(),
             ..Query::default()
