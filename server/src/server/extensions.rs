@@ -132,7 +132,12 @@ impl Extensions {
         }));
         let (registration, invitations) = registration(parts);
         let push = parts.changes.push().clone();
-        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), push));
+        let bookmarks = Arc::new(Bookmarks::new(
+            storage.clone(),
+            pep.clone(),
+            push,
+            parts.ids.clone(),
+        ));
         let files = parts.files.as_ref();
         let mut routes = eider_xep::plain_routes(&storage, files, &parts.calls, &parts.metrics);
         routes.extend(Pep::routes(&bookmarks, &avatars));

@@ -7,6 +7,7 @@
 
 mod additions;
 mod by_server;
+mod read_positions;
 mod stores;
 
 use std::collections::{HashMap, HashSet};
@@ -14,6 +15,7 @@ use std::sync::{Arc, Weak};
 
 use aws_lc_rs::digest;
 use eider_config::Feature;
+use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::push::Push;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{AccountId, Storage};
@@ -53,6 +55,8 @@ pub struct Bookmarks {
     pep: Arc<Pep>,
     /// Is notified of changes, because bookmarks show which rooms the user has left or muted.
     push: Arc<Push>,
+    /// Orders read positions.
+    ids: Arc<StanzaIds>,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
     /// The accounts for which an update of the legacy copies is scheduled.
@@ -70,11 +74,17 @@ struct Locked<'a> {
 }
 
 impl Bookmarks {
-    pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>, push: Arc<Push>) -> Bookmarks {
+    pub fn new(
+        storage: Arc<dyn Storage>,
+        pep: Arc<Pep>,
+        push: Arc<Push>,
+        ids: Arc<StanzaIds>,
+    ) -> Bookmarks {
         Bookmarks {
             storage,
             pep,
             push,
+            ids,
             locks: Mutex::default(),
             outdated: Mutex::default(),
         }
@@ -135,14 +145,7 @@ impl Bookmarks {
             _ => None,
         };
         let Some(mut locked) = locked else {
-            let answer = self.pep.request(request).await?;
-            if request.is_own() {
-                // A client that publishes a read marker (XEP-0490) clears that chat's notifications on the other devices.
-                self.push
-                    .note_published(&request.from, &request.payload)
-                    .await;
-            }
-            return Ok(answer);
+            return self.other_request(request).await;
         };
         // A list that is published to the legacy node is applied here. Every other request goes on to PEP.
         if node == Some(ns::BOOKMARKS_OLD) {
