@@ -344,6 +344,12 @@ namespaces! {
     CALL_INVITES = "urn:xmpp:call-invites:0";
     /// XEP-0484
     FAST = "urn:xmpp:fast:0";
+    /// XEP-0335
+    JSON = "urn:xmpp:json:0";
+    /// XEP-0385
+    MEDIA_SHARING = "urn:xmpp:sims:1";
+    /// XEP-0234
+    JINGLE_FILE = "urn:xmpp:jingle:apps:file-transfer:5";
     /// XEP-0469
     PINNING = "urn:xmpp:bookmarks-pinning:0";
     /// XEP-0490

@@ -4,7 +4,7 @@
 //! was created at run time, and its *tenant* is the host for which it was added. A hook with a `jid` gets each event as a chat
 //! message, called a *copy*. `wanting` returns the hooks' shared state only if some hook wants one of the given kinds of event.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use eider_config::{Config, HookEventKind};
 use eider_storage::{Error, HookEvent, Report, Storage, Transfer};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::payload::retraction;
+use eider_xmpp::payload::{retraction, visible};
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
 use serde_json::{Value, json};
@@ -28,6 +28,8 @@ use crate::destination::Destination;
 
 /// The longest text from a hook that is passed on, in characters.
 const TEXT_CHARS: usize = 500;
+/// The deepest nesting of a message's JSON. Some parsers refuse 64 levels, and a hook that cannot read an event blocks its queue.
+const DATA_DEPTH_MAX: usize = 32;
 
 /// Creates an event with a new id. It is not assigned to a hook yet.
 pub(super) fn event(kind: &str, subject: &str, data: Value) -> HookEvent {
@@ -109,7 +111,41 @@ fn first_source(sharing: &Element) -> Option<String> {
         .map(str::to_owned)
 }
 
+fn depth(value: &Value) -> usize {
+    let inner = match value {
+        Value::Array(items) => items.iter().map(depth).max(),
+        Value::Object(fields) => fields.values().map(depth).max(),
+        _ => return 0,
+    };
+    inner.unwrap_or_default() + 1
+}
+
+/// XEP-0335. Anything but a valid object is left out.
+fn data_of(message: &Stanza) -> Option<BTreeMap<String, Value>> {
+    let text = message.find("json", ns::JSON)?.text();
+    let data: BTreeMap<String, Value> = serde_json::from_str(&text).ok()?;
+    let is_shallow = data.values().all(|value| depth(value) < DATA_DEPTH_MAX);
+    is_shallow.then_some(data)
+}
+
+/// The kind of a message that is only a marker or a receipt, and the id that it names.
+fn marker_of(message: &Stanza) -> Option<(&'static str, Option<String>)> {
+    if !visible::is_only_marker(message) {
+        return None;
+    }
+    let (kind, element) = [
+        ("read", "displayed", ns::MARKERS),
+        ("read", "acknowledged", ns::MARKERS),
+        ("delivered", "received", ns::MARKERS),
+        ("delivered", "received", ns::RECEIPTS),
+    ]
+    .into_iter()
+    .find_map(|(kind, name, namespace)| Some((kind, message.child(name, namespace)?)))?;
+    Some((kind, element.attr("id").map(str::to_owned)))
+}
+
 pub(super) fn describe(message: &Stanza) -> MessageFields {
+    let (marker, marked) = marker_of(message).unzip();
     MessageFields {
         from: message.from().map(Jid::to_string).unwrap_or_default(),
         to: message.to().map(Jid::to_string),
@@ -125,6 +161,9 @@ pub(super) fn describe(message: &Stanza) -> MessageFields {
             .and_then(|edit| edit.attr("id").map(str::to_owned)),
         retract: retraction::target(message),
         attachments: attachments(message),
+        data: data_of(message),
+        marker: marker.map(str::to_owned),
+        marked: marked.flatten(),
         stanza: xml_of(message),
     }
 }
@@ -446,6 +485,41 @@ mod tests {
     fn fields(children: &str) -> Value {
         let message = Stanza::parse_stored(format!("<message>{children}</message>").into());
         json!(describe(&message.unwrap()))
+    }
+
+    #[test]
+    fn only_a_message_without_content_is_a_marker() {
+        let displayed = "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>";
+        let read = fields(displayed);
+        assert_eq!(read["marker"], "read");
+        assert_eq!(read["marked"], "1");
+        let receipt = fields("<received xmlns='urn:xmpp:receipts' id='2'/>");
+        assert_eq!(receipt["marker"], "delivered");
+        let text = fields(&format!("<body>a</body>{displayed}"));
+        assert!(text.get("marker").is_none());
+    }
+
+    #[test]
+    fn only_a_shallow_object_is_passed_on_as_data() {
+        let data = |text: &str| fields(&format!("<json xmlns='urn:xmpp:json:0'>{text}</json>"));
+        assert_eq!(data(r#"{"a":["&lt;"]}"#)["data"], json!({ "a": ["<"] }));
+
+        let (open, close) = ("[".repeat(DATA_DEPTH_MAX), "]".repeat(DATA_DEPTH_MAX));
+        let deep = format!(r#"{{"a":{open}{close}}}"#);
+        for text in ["{", "[1]", deep.as_str()] {
+            assert!(data(text).get("data").is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_data_of_a_message_cannot_take_its_stanza_id() {
+        let data = json!({ "data": { "stanza_id": null }, "stanza_id": null });
+        let mut stored = event("message", "", data);
+        crate::hooks::payloads::set_stanza_id(&mut stored, "1");
+
+        let body: Value = serde_json::from_slice(&stored.body).unwrap();
+        let expected = json!({ "data": { "stanza_id": null }, "stanza_id": "1" });
+        assert_eq!(body["data"], expected);
     }
 
     #[test]

@@ -1,14 +1,19 @@
 //! The `data` of each event and filter call. The OpenAPI document has the schemas of these types.
 
+use std::collections::BTreeMap;
+
 use eider_storage::HookEvent;
 use serde::Serialize;
+use serde_json::Value;
 use utoipa::ToSchema;
 
-/// Fills in the `stanza_id` of a serialised event. Users' text cannot match, because JSON escapes its quotes.
+/// Fills in the `stanza_id` of a serialised event. Users' text cannot match, because JSON escapes its quotes. A message's own
+/// `data` can, but comes earlier.
 pub(crate) fn set_stanza_id(event: &mut HookEvent, id: &str) {
-    let field = format!(r#""stanza_id":"{id}""#);
-    let body = String::from_utf8_lossy(&event.body).replacen(r#""stanza_id":null"#, &field, 1);
-    event.body = body.into();
+    let body = String::from_utf8_lossy(&event.body).into_owned();
+    if let Some((before, after)) = body.rsplit_once(r#""stanza_id":null"#) {
+        event.body = format!(r#"{before}"stanza_id":"{id}"{after}"#).into();
+    }
 }
 
 /// The fields that all events about a message have.
@@ -33,6 +38,15 @@ pub struct MessageFields {
     /// The URLs of attached files, as the sender gave them (XEP-0066, XEP-0447).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attachments: Vec<String>,
+    /// The JSON object that the message carries (XEP-0335). Any user can send one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data: Option<BTreeMap<String, Value>>,
+    /// `read` if the message is only a read marker (XEP-0333), and `delivered` if it is only a receipt (XEP-0184).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub marker: Option<String>,
+    /// The id of the message that this marker or receipt confirms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub marked: Option<String>,
     /// The whole stanza as XML.
     pub stanza: String,
 }

@@ -71,12 +71,13 @@ pub fn cancelled_call(stanza: &Stanza) -> Option<String> {
     retract.attr("id").map(str::to_owned)
 }
 
-/// Whether a message is to be stored (XEP-0334) and has an app's own element, such as an offer. Only the app knows whether a
-/// person would see that.
+/// Whether a message is to be stored (XEP-0334) and has an app's own element or JSON, such as an offer. Only the app knows
+/// whether a person would see that.
 pub fn has_custom_payload(stanza: &Stanza) -> bool {
     let is_custom = |child: Child<'_>| {
         let mut standard = STANDARD_NAMESPACES.iter();
-        child.ns != ns::EIDER_NOTIFY && !standard.any(|prefix| child.ns.starts_with(*prefix))
+        let is_standard = standard.any(|prefix| child.ns.starts_with(*prefix));
+        child.ns == ns::JSON || (child.ns != ns::EIDER_NOTIFY && !is_standard)
     };
     stanza.kind() == Kind::Message
         && !stanza.is_error()
