@@ -179,9 +179,9 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
     ensure!(notice.to_string().contains("'hers'"), "{notice}");
     // The old server still has the message, but a second import must not bring it back.
     ensure!(import(&server, ROOM, 2, &records).await?.stored.is_empty());
-    // Her message keeps its id as a tombstone. The third entry is the retraction.
+    // Her message keeps its id as a tombstone. The other entries are the retraction, and the notice of the erasure.
     let (ids, all) = history(&mut bert, ROOM, "").await?;
-    ensure!(ids.len() == 3 && ids[..2] == ["hers", "his"], "{all}");
+    ensure!(ids.len() == 4 && ids[..2] == ["hers", "his"], "{all}");
     ensure!(all.contains("an answer"), "{all}");
     server.terminate()?;
     has_no_traces(&server.directory.join("data/eider.sqlite"))

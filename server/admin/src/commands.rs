@@ -240,6 +240,19 @@ impl Commands {
         }
     }
 
+    /// Refuses arguments that an older member of the cluster would ignore or lose.
+    fn check_level(&self, request: &Request) -> Result<(), Failure> {
+        match (&self.live, request.0.level()) {
+            (Some(live), Some(level)) if !live.accounts.sessions.peers.all_support(level) => {
+                let what =
+                    "a member of the cluster has a version that lacks some of these arguments";
+                let failure = Failure::new(FailureKind::Failed, what);
+                Err(failure.hint("finish the upgrade, and try again"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Like [`Commands::run`], but without the audit log.
     pub(crate) async fn dispatch(
         self: &Arc<Self>,
@@ -252,6 +265,7 @@ impl Commands {
         // administrator's rights.
         let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
         let allowed = allowed.and_then(|()| text_limit::check(&request));
+        let allowed = allowed.and_then(|()| self.check_level(&request));
         let mut allowed = allowed.and_then(|()| server_admins::protect(&caller, &request, &config));
         if allowed.is_ok() {
             allowed = grant::keep_creator_disabled(&caller, &request, &*self.storage).await;

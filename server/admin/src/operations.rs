@@ -77,6 +77,7 @@ pub mod contact_policies;
 mod context;
 pub mod conversations;
 pub mod custom;
+pub(crate) mod data;
 mod declaration;
 pub mod deletions;
 pub mod devices;
@@ -119,6 +120,7 @@ pub mod users;
 pub mod vcards;
 
 use eider_config::Config;
+use eider_core::peers::FeatureLevel;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -215,6 +217,11 @@ pub trait Operation: Input {
     /// The default is the first address of [`Operation::concerns`].
     fn place(&self, _config: &Config) -> Option<&str> {
         self.concerns().first().copied()
+    }
+
+    /// The level that all members of a cluster need for these arguments. An older one would run the request without them.
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        None
     }
 
     /// The arguments for the audit log, which must not include a secret. Only what is named here may be recorded.

@@ -1,8 +1,10 @@
-//! Reads a text that is given either as an argument or on standard input.
+//! Reads a text that is given either as an argument or on standard input, and JSON in an argument.
 
+use std::collections::BTreeMap;
 use std::io::Read;
 
 use eider_admin::protocol::{Failure, FailureKind};
+use serde_json::Value;
 
 /// The longest text. Even with JSON escapes, it fits into one line of the control socket.
 const TEXT_BYTES: u64 = 512 * 1024;
@@ -25,4 +27,17 @@ pub(crate) fn text(argument: String) -> Result<String, Failure> {
         (Ok(_), Ok(text)) => return Ok(text.trim_end_matches(['\r', '\n']).to_owned()),
     };
     Err(Failure::new(FailureKind::Usage, problem))
+}
+
+/// The object in the option `--data`.
+pub(crate) fn data(argument: Option<&str>) -> Result<Option<BTreeMap<String, Value>>, Failure> {
+    let Some(text) = argument else {
+        return Ok(None);
+    };
+    match serde_json::from_str(text) {
+        Ok(object) => Ok(Some(object)),
+        Err(error) => Err(Failure::usage(format!(
+            "--data is not a JSON object: {error}"
+        ))),
+    }
 }

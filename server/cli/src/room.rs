@@ -10,7 +10,7 @@ use eider_admin::protocol::{Failure, FailureKind};
 
 use crate::page::Page;
 use crate::request::ask;
-use crate::{Global, output};
+use crate::{Global, input, output};
 
 /// Manage group chat rooms (MUC)
 #[derive(Debug, Subcommand)]
@@ -126,6 +126,9 @@ pub struct Change {
     /// Subscribe the named owners, admins and members (MUC/Sub), so that they get messages without joining
     #[arg(long)]
     subscribe: bool,
+    /// A JSON object of up to 2,048 bytes, which the members' conversation lists carry; {} removes it
+    #[arg(long, value_name = "JSON")]
+    data: Option<String>,
 }
 
 impl Change {
@@ -179,14 +182,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
             };
             list(global, &ask(global, request).await?);
         }
-        Room::Show { room } => {
-            let info: RoomInfo = ask(global, RoomShow { room }).await?;
-            show(global, &info);
-            for setting in info.settings.iter().filter(|_| !global.json) {
-                let values = setting.values.join(",");
-                output::one_line(format_args!("setting  {}={values}", setting.name));
-            }
-        }
+        Room::Show { room } => show_all(global, &ask(global, RoomShow { room }).await?),
         Room::Affiliations { room, page } => affiliations(global, room, &page).await?,
         Room::Occupants { room, page } => occupants(global, room, &page).await?,
         Room::Create {
@@ -200,6 +196,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 fields: change.fields()?,
                 affiliations: change.affiliations(&[], &[]),
                 subscribe: change.subscribe.then_some(true),
+                data: input::data(change.data.as_deref())?,
             };
             show(global, &ask(global, request).await?);
         }
@@ -214,6 +211,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 fields: change.fields()?,
                 affiliations: change.affiliations(&owner, &none),
                 subscribe: change.subscribe.then_some(true),
+                data: input::data(change.data.as_deref())?,
             };
             show(global, &ask(global, request).await?);
         }
@@ -230,6 +228,21 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Like `show`, with the room's settings and data.
+fn show_all(global: &Global, info: &RoomInfo) {
+    show(global, info);
+    if global.json {
+        return;
+    }
+    for setting in &info.settings {
+        let values = setting.values.join(",");
+        output::one_line(format_args!("setting  {}={values}", setting.name));
+    }
+    if let Some(data) = &info.data {
+        output::one_line(format_args!("data     {}", serde_json::json!(data)));
+    }
 }
 
 fn show_mute(global: &Global, info: &MuteInfo) {

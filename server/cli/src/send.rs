@@ -27,6 +27,18 @@ pub struct Message {
     /// Attach the file at this URL; the text can then be ""
     #[arg(long, value_name = "URL")]
     attachment: Option<String>,
+    /// The name of the attached file
+    #[arg(long, value_name = "NAME", requires = "attachment")]
+    attachment_name: Option<String>,
+    /// Its media type, for example image/jpeg
+    #[arg(long, value_name = "TYPE", requires = "attachment")]
+    attachment_type: Option<String>,
+    /// Its size in bytes
+    #[arg(long, value_name = "BYTES", requires = "attachment")]
+    attachment_size: Option<u64>,
+    /// A JSON object for apps and hooks; the text can then be ""
+    #[arg(long, value_name = "JSON")]
+    data: Option<String>,
     /// Edit the sender's earlier message with this id
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     replace: Option<String>,
@@ -46,6 +58,10 @@ pub async fn run(global: &Global, message: Message) -> Result<(), Failure> {
         nick: message.nick,
         id: message.id,
         attachment: message.attachment,
+        attachment_name: message.attachment_name,
+        attachment_type: message.attachment_type,
+        attachment_size: message.attachment_size,
+        data: input::data(message.data.as_deref())?,
         replace: message.replace,
         retract: message.retract,
         xml: message.xml,

@@ -8,6 +8,7 @@ mod profile;
 mod quota;
 mod spreadsheet;
 mod strangers;
+mod unread;
 
 use std::time::Duration;
 
@@ -110,6 +111,11 @@ pub enum User {
     Quota(quota::Quota),
     /// Change an account's prepaid transfer credit, which is used once its monthly quota is spent
     Credit(quota::Credit),
+    /// Count an account's unread messages, without reading them
+    Unread {
+        /// The account, for example anna@example.org
+        account: String,
+    },
     /// Show an account and its sessions
     Show {
         /// The account, for example anna@example.org
@@ -188,6 +194,7 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
         User::Policy(policy) => policy::run(global, policy).await,
         User::Quota(quota) => quota::run(global, quota).await,
         User::Credit(credit) => quota::change_credit(global, credit).await,
+        User::Unread { account } => unread::run(global, account).await,
         User::Erase(erase) => erase::run(global, erase).await,
         User::Import(import) => spreadsheet::import(global, import).await,
         User::Export(export) => spreadsheet::export(global, export).await,

@@ -247,6 +247,7 @@ fn kind(name: &str, schema: &Value, definitions: &HashMap<String, Value>) -> Kin
     match name {
         "password" | "secret" if is("string") => Kind::Password,
         "text" | "body" | "xml" if is("string") => Kind::LongText,
+        "data" if is("object") => Kind::Json,
         _ if is("string") => Kind::Text,
         _ if is("integer") && matches!(name, "valid_seconds" | "for_seconds") => Kind::Duration,
         _ if is("integer") => Kind::Integer,

@@ -14,6 +14,7 @@
 mod cache;
 mod change;
 mod entry;
+mod group;
 mod notices;
 mod recent_rooms;
 mod scan;
@@ -33,6 +34,9 @@ use self::cache::Cache;
 pub use self::change::{Change, StateWriter, Target};
 use self::entry::Entries;
 pub use self::entry::{Conversation, Place, index_after, total};
+pub use self::group::{
+    Group, history_change, report_cleared_archive, report_room, report_room_locally,
+};
 pub use self::notices::Reaction;
 pub use self::recent_rooms::recent_subscriptions;
 pub use self::scan::{is_message, is_reply};
@@ -40,7 +44,6 @@ pub(crate) use self::state::NO_STATES;
 pub use self::state::{Bookmarked, Mute, State, States};
 use self::update::{Room, Update};
 use crate::account::cache::{AccountCache, CachedAccount};
-use crate::added_by::AddedBy;
 use crate::messages::stanza_ids::StanzaIds;
 use crate::spec::Component;
 
@@ -81,11 +84,12 @@ pub type ReadableAfter = for<'a> fn(
 ) -> BoxFuture<'a, Result<Vec<Option<ReadableRoom>>, Error>>;
 
 /// A room that an account may read.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct ReadableRoom {
     /// The position above which it may read the archive.
     pub after: Position,
     pub is_members_only: bool,
+    pub group: Group,
 }
 
 impl Conversations {
@@ -110,6 +114,27 @@ impl Conversations {
         account: &'a CachedAccount,
         states: &'a States,
     ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
+        self.compute(config, account, states, false)
+    }
+
+    /// Like [`Conversations::list_with_deleted`], but every room that the account may read has an entry with its [`Group`], even
+    /// without a message or an archive.
+    pub fn list_with_groups<'a>(
+        &'a self,
+        config: &'a Config,
+        account: &'a CachedAccount,
+        states: &'a States,
+    ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
+        self.compute(config, account, states, true)
+    }
+
+    fn compute<'a>(
+        &'a self,
+        config: &'a Config,
+        account: &'a CachedAccount,
+        states: &'a States,
+        has_all_groups: bool,
+    ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
         Box::pin(async move {
             let jid = account.bare().as_str();
             let stored = self.storage.conversation_cache(account.id).await?;
@@ -126,9 +151,11 @@ impl Conversations {
             let rooms = self
                 .rooms(config, account, states, &bookmarks, memberships.items)
                 .await?;
+            let (archived, unarchived): (Vec<Room>, Vec<Room>) =
+                rooms.into_iter().partition(|room| room.group.has_archive);
 
             let mut update = Update::new(self, account.id, jid, cache);
-            update.run(&rooms).await?;
+            update.run(&archived).await?;
             if update.is_worth_storing() {
                 let list = update.cache.encode();
                 if let Err(error) = self.storage.conversation_cache_put(account.id, &list).await {
@@ -143,16 +170,14 @@ impl Conversations {
                 now: eider_base::clock::timestamp(),
             };
             let mut cache = update.cache;
-            let mut items = Vec::with_capacity(cache.chats.len() + rooms.len());
-            for room in &rooms {
-                if let Some((covered, summary)) = cache.rooms.remove(&room.id.0) {
-                    items.extend(entries.build(
-                        room.jid.clone(),
-                        Some(room),
-                        covered.last,
-                        summary,
-                    ));
-                }
+            let mut items = Vec::with_capacity(cache.chats.len() + archived.len());
+            for room in archived.iter().chain(&unarchived) {
+                let (covered, summary) = cache.rooms.remove(&room.id.0).unwrap_or_default();
+                items.extend(if has_all_groups {
+                    entries.build_group(room, covered.last, summary)
+                } else {
+                    entries.build(room.jid.clone(), Some(room), covered.last, summary)
+                });
             }
             for (with, summary) in cache.chats {
                 // Invitations and private messages are archived under a room's address, and outlast the membership. They must not
@@ -171,7 +196,7 @@ impl Conversations {
         })
     }
 
-    /// The account's rooms whose archives it may read.
+    /// The rooms whose messages the account may read.
     async fn rooms(
         &self,
         config: &Config,
@@ -208,7 +233,8 @@ impl Conversations {
                 nicks: entry.nick.iter().cloned().chain(bookmarked_nick).collect(),
                 is_subscribed: subscription.is_some(),
                 is_members_only: readable.is_members_only,
-                is_added_by_user: AddedBy::of(entry) == Some(AddedBy::User),
+                created_at: membership.room.created_at,
+                group: readable.group,
                 jid: membership.jid,
             });
         }
@@ -254,14 +280,12 @@ impl Conversations {
     }
 
     /// Reads the latest message of each conversation, or its newest correction if it has one; `shown` is the position of that
-    /// row. An item is `None` if the row has just been deleted or is unavailable. The result is shorter than `page` if the
-    /// messages are too large for one response.
+    /// row. An item is `None` if the conversation has no message, or if the row has just been deleted or is unavailable. The
+    /// result is shorter than `page` if the messages and the groups' data are too large for one response.
     pub fn latest_messages<'a>(
         &'a self,
         page: &'a [Conversation],
     ) -> BoxFuture<'a, Result<Listed<Option<ArchivedRow>>, Error>> {
-        let window = |item: &Conversation| window_of(item.owner, item.shown);
-        let windows: Vec<Window> = page.iter().map(window).collect();
         Box::pin(async move {
             let mut messages = Listed {
                 items: Vec::new(),
@@ -269,11 +293,19 @@ impl Conversations {
                 is_truncated: false,
             };
             let mut bytes = 0;
-            for batch in windows.chunks(WINDOWS_MAX) {
-                for mut found in self.storage.conversation_rows(batch).await? {
-                    messages.is_incomplete |= found.is_unavailable();
-                    let row = found.rows.pop();
+            for batch in page.chunks(WINDOWS_MAX) {
+                let windows = shown_windows(batch);
+                let mut pages = self.storage.conversation_rows(&windows).await?.into_iter();
+                for item in batch {
+                    let mut row = None;
+                    if item.has_message()
+                        && let Some(mut found) = pages.next()
+                    {
+                        messages.is_incomplete |= found.is_unavailable();
+                        row = found.rows.pop();
+                    }
                     bytes += row.as_ref().map_or(0, |row| row.bytes.len());
+                    bytes += item.group.as_ref().map_or(0, |group| group.data.len());
                     messages.items.push(row);
                     if bytes > PAGE_BYTES {
                         return Ok(messages);
@@ -283,6 +315,14 @@ impl Conversations {
             Ok(messages)
         })
     }
+}
+
+/// A window for the shown message of each conversation that has one.
+fn shown_windows(page: &[Conversation]) -> Vec<Window> {
+    page.iter()
+        .filter(|item| item.has_message())
+        .map(|item| window_of(item.owner, item.shown))
+        .collect()
 }
 
 /// Whether `with` is a room of this server. Most chats are within the account's own host, and need no lookup.

@@ -1,4 +1,5 @@
-//! The names of people and groups, as one account may see them. The conversation list and push notifications use them.
+//! The names of people and groups and the pictures of people, as one account may see them. The conversation list and push
+//! notifications use them.
 //!
 //! The name in the viewer's own roster comes first. Otherwise a person has the name of their profile, and a local room that of its
 //! configuration. `account/reach.rs` and `account/profile.rs` decide who may see these.
@@ -26,7 +27,14 @@ struct RoomConfig {
     name: String,
 }
 
-/// Returns the names that `viewer` may see, by bare JID. An address without such a name is left out. It takes one query, and more
+/// How a list presents a person or a room.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Label {
+    pub name: Option<String>,
+    pub picture_url: Option<String>,
+}
+
+/// Returns the labels that `viewer` may see, by bare JID. An address with an empty one is left out. It takes one query, and more
 /// only for people who are on another host or block somebody.
 ///
 /// A room's own rules are not checked here, so the caller must pass only rooms that the viewer may read or is invited to.
@@ -34,7 +42,7 @@ pub fn visible<'a>(
     accounts: &'a AccountCache,
     viewer: &'a CachedAccount,
     addresses: &'a [String],
-) -> BoxFuture<'a, Result<HashMap<String, String>, Error>> {
+) -> BoxFuture<'a, Result<HashMap<String, Label>, Error>> {
     Box::pin(async move {
         let mut names = HashMap::new();
         if addresses.is_empty() {
@@ -42,8 +50,9 @@ pub fn visible<'a>(
         }
         let storage = accounts.storage();
         for stored in storage.profile_names(Some(viewer.id), addresses).await? {
-            if let Some(name) = choose(accounts, viewer, &stored).await? {
-                names.insert(stored.address, name);
+            let label = label_of(accounts, viewer, &stored).await?;
+            if label != Label::default() {
+                names.insert(stored.address, label);
             }
         }
         Ok(names)
@@ -57,7 +66,7 @@ pub fn of_people<'a>(
     config: &'a Config,
     viewer: &'a CachedAccount,
     people: &'a [BareJid],
-) -> BoxFuture<'a, Result<HashMap<String, String>, Error>> {
+) -> BoxFuture<'a, Result<HashMap<String, Label>, Error>> {
     Box::pin(async move {
         let mut addresses = Vec::new();
         for person in people {
@@ -73,12 +82,12 @@ pub fn of_people<'a>(
         let mut names = HashMap::new();
         let storage = accounts.storage();
         for stored in storage.profile_names(Some(viewer.id), &addresses).await? {
-            let mut name = choose(accounts, viewer, &stored).await?;
-            if name.is_none() && stored.has_vcard {
-                name = in_vcard(accounts, viewer, &stored.address).await?;
+            let mut label = label_of(accounts, viewer, &stored).await?;
+            if label.name.is_none() && stored.has_vcard {
+                label.name = in_vcard(accounts, viewer, &stored.address).await?;
             }
-            if let Some(name) = name {
-                names.insert(stored.address, name);
+            if label != Label::default() {
+                names.insert(stored.address, label);
             }
         }
         Ok(names)
@@ -128,6 +137,30 @@ async fn in_vcard(
     Ok(name.map(|name| name.chars().take(CHOSEN_CHARACTERS_MAX).collect()))
 }
 
+async fn label_of(
+    accounts: &AccountCache,
+    viewer: &CachedAccount,
+    stored: &StoredName,
+) -> Result<Label, Error> {
+    let mut label = Label {
+        name: choose(accounts, viewer, stored).await?,
+        picture_url: None,
+    };
+    if stored.picture_url.is_some()
+        && let Some(address) = reachable(viewer, stored)
+        && shows_profile(accounts, viewer, stored, &address).await?
+    {
+        label.picture_url.clone_from(&stored.picture_url);
+    }
+    Ok(label)
+}
+
+/// The address, unless the viewer's own rules exclude it.
+fn reachable(viewer: &CachedAccount, stored: &StoredName) -> Option<BareJid> {
+    let address = BareJid::parse(&stored.address).ok();
+    address.filter(|one| viewer.allows(&one.to_jid(), PrivacyList::Skip))
+}
+
 /// The one of an address's stored names that `viewer` sees.
 pub(crate) async fn choose(
     accounts: &AccountCache,
@@ -137,9 +170,7 @@ pub(crate) async fn choose(
     if let Some(name) = stored.in_roster.as_ref().filter(|name| !name.is_empty()) {
         return Ok(Some(name.clone()));
     }
-    let address = BareJid::parse(&stored.address).ok();
-    let Some(address) = address.filter(|one| viewer.allows(&one.to_jid(), PrivacyList::Skip))
-    else {
+    let Some(address) = reachable(viewer, stored) else {
         return Ok(None);
     };
     if let Some(config) = &stored.room_config {
@@ -149,14 +180,25 @@ pub(crate) async fn choose(
     let Some(name) = &stored.in_profile else {
         return Ok(None);
     };
+    let is_shown = shows_profile(accounts, viewer, stored, &address).await?;
+    Ok(is_shown.then(|| name.clone()))
+}
+
+/// Whether the person at `address` lets `viewer` see her profile.
+async fn shows_profile(
+    accounts: &AccountCache,
+    viewer: &CachedAccount,
+    stored: &StoredName,
+    address: &BareJid,
+) -> Result<bool, Error> {
     // Within a host, only an account's own lists can hide its profile. Most accounts have none, and need not be loaded.
     if address.domain() == viewer.bare().domain() && !stored.has_lists {
-        return Ok(Some(name.clone()));
+        return Ok(true);
     }
-    let Some(person) = accounts.load_local(&address).await? else {
-        return Ok(None);
+    let Some(person) = accounts.load_local(address).await? else {
+        return Ok(false);
     };
     let is_shown = person.allows(&viewer.bare().to_jid(), PrivacyList::Default(Traffic::Iq))
         && profile::is_shown_to(accounts, &person, viewer.bare()).await?;
-    Ok(is_shown.then(|| name.clone()))
+    Ok(is_shown)
 }

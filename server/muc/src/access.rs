@@ -10,10 +10,11 @@
 use std::collections::HashMap;
 
 use eider_base::errors::storage_error;
-use eider_config::Config;
+use eider_config::{Config, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::{self, PrivacyList};
-use eider_core::conversations::ReadableRoom;
+use eider_core::added_by::AddedBy;
+use eider_core::conversations::{Group, ReadableRoom};
 use eider_core::spec::Component;
 use eider_storage::{AccountId, Error, Position, RoomAffiliation, RoomMembership};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -249,8 +250,8 @@ impl Room {
     }
 }
 
-/// Returns, for each of an account's rooms, the position after which it may read the archive without joining, or `None` if it may
-/// not. This reads the database, so the rooms need not be loaded.
+/// Returns, for each of an account's rooms, the position after which it may read the messages without joining, or `None` if it
+/// may not. This reads the database, so the rooms need not be loaded.
 pub fn readable_after<'a>(
     accounts: &'a AccountCache,
     config: &'a Config,
@@ -260,10 +261,13 @@ pub fn readable_after<'a>(
     Box::pin(async move {
         let account = accounts.load(user).await?;
         let mut others = deciding_rows(accounts, user, memberships).await?;
+        let may_subscribe = config
+            .host(user.domain())
+            .is_some_and(|host| host.rooms.subscriptions);
         let mut positions = Vec::with_capacity(memberships.len());
         for membership in memberships {
-            let (Some(room_config), Ok(jid)) = (
-                archive_config(config, membership),
+            let (Some((room_config, host)), Ok(jid)) = (
+                open_config(config, membership),
                 BareJid::parse(&membership.jid),
             ) else {
                 positions.push(None);
@@ -289,21 +293,40 @@ pub fn readable_after<'a>(
                 History::After(start) if may_read => Some(start),
                 _ => None,
             };
+            let is_in_effect = is_subscribed && may_subscribe && host.rooms.subscriptions;
+            let senders_after = Position(room_config.anonymous_up_to);
+            let group = Group {
+                subscribed_as: membership.entry.nick.clone().filter(|_| is_in_effect),
+                added_by: AddedBy::of(&membership.entry),
+                has_archive: host.archives() && room_config.archived,
+                senders_after: room_config.shows_jids.then_some(senders_after),
+                data: room_config.data.clone(),
+            };
             positions.push(after.map(|after| ReadableRoom {
                 after,
                 is_members_only: room_config.members_only,
+                group,
             }));
         }
         Ok(positions)
     })
 }
 
+/// The configuration of a stored room that is not locked, and its host.
+fn open_config<'a>(
+    config: &'a Config,
+    membership: &RoomMembership,
+) -> Option<(RoomConfig, &'a Host)> {
+    let (_, service) = membership.jid.split_once('@')?;
+    let (_, host) = Component::of(config, service)?;
+    let room: RoomConfig = serde_json::from_slice(&membership.room.settings.config).ok()?;
+    room.is_open.then_some((room, host))
+}
+
 /// The configuration of a stored room, if it has an archive that can be read.
 pub(crate) fn archive_config(config: &Config, membership: &RoomMembership) -> Option<RoomConfig> {
-    let (_, service) = membership.jid.split_once('@')?;
-    Component::of(config, service).filter(|(_, host)| host.archives())?;
-    let room: RoomConfig = serde_json::from_slice(&membership.room.settings.config).ok()?;
-    (room.is_open && room.archived).then_some(room)
+    let (room, host) = open_config(config, membership)?;
+    (host.archives() && room.archived).then_some(room)
 }
 
 /// By room, the other affiliation rows that decide on a user's access: those of the owners, whose contact policies apply, and

@@ -19,7 +19,7 @@ use crate::task::{Job, RoomState, Task, Work};
 const PAGE_ROWS: u32 = 100;
 
 /// The number of retracted messages, and the last position that was read, or `None` if no row was left.
-type Outcome = (u32, Option<i64>);
+pub(crate) type Outcome = (u32, Option<i64>);
 
 /// A job for the room's task: retract the messages in one page of the archive. If that fails, `reply` is dropped.
 pub struct RetractJob {
@@ -44,7 +44,7 @@ fn has_content(message: &Stanza) -> bool {
 
 impl Rooms {
     /// Retracts the messages of `sender` in a room on any cluster member, and adds their number to `count`. Returns false if it
-    /// was interrupted. With `erase`, nothing is announced, and the sender's identity is removed from the archive too.
+    /// was interrupted. With `erase`, the sender's identity is removed from the archive too, and no message is named.
     pub async fn retract_all(
         &self,
         room: &BareJid,
@@ -147,10 +147,8 @@ impl Task {
         let Ok(rows) = self.rows(room.id(), &filter, PAGE_ROWS).await else {
             return;
         };
-        if let Some(sender) = &erase {
-            if self.erase_rows(sender, &rows).await.is_some() {
-                let _ = reply.send((rows.len() as u32, rows.last().map(|row| row.pos.0)));
-            }
+        if let Some(sender) = erase {
+            self.erase_page(sender, &rows, reply).await;
             return;
         }
         let (occupant_id, to_archive) = (room.occupant_id(&room.jid), room.may_archive());

@@ -244,7 +244,7 @@ impl Room {
         self.destroy_if_abandoned(out);
     }
 
-    /// Applies stored affiliations. Returns the changes that no occupant's presence will show.
+    /// Applies stored affiliations. Returns the changes that no occupant's presence will show, including the mutes of members.
     fn set_affiliations<'a>(
         &mut self,
         changes: &'a [RoomAffiliation],
@@ -260,11 +260,17 @@ impl Room {
         let mut unannounced = Vec::new();
         for new in changes {
             let before = self.affiliations.own(&new.jid);
+            let was_muted = self
+                .affiliations
+                .get(&new.jid)
+                .is_some_and(|old| old.is_muted);
             self.affiliations.set(new);
             let after = self.affiliations.own(&new.jid);
+            let changes_mute =
+                after == Affiliation::Member && was_muted != Entry::from(new).is_muted;
             // A room can be its own owner, which allows shared groups to use it. That entry is never announced, because clients
             // refuse to encrypt while a listed address has no keys.
-            if before != after
+            if (before != after || changes_mute)
                 && !visible.contains(new.jid.as_str())
                 && new.jid != self.jid.as_str()
             {

@@ -92,6 +92,9 @@ pub struct RoomConfig {
     /// Whether a message reports each change of the members. See `membership_messages.rs`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub announces_members: bool,
+    /// A JSON object that only operators can set, and that the members' conversation lists carry. Empty if there is none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub data: String,
 }
 
 fn is_zero(number: &u32) -> bool {
@@ -134,6 +137,7 @@ impl Default for RoomConfig {
             open_subscriptions: true,
             retention_days: 0,
             announces_members: false,
+            data: String::new(),
         }
     }
 }

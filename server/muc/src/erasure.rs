@@ -8,8 +8,11 @@
 //! A user who has moderated (retracted) somebody else's message is also named in two more places (XEP-0425): in the room's
 //! *announcement* of that moderation, which is one of the user's rows, and in the tombstones of the moderated message and its
 //! corrections, which are their author's rows. Both are built again with the room as the moderator.
+//!
+//! After the last page, the room archives a notice that its history has changed. A client that was offline finds it there, and so
+//! does a cached conversation list.
 
-use eider_base::clock;
+use eider_base::{clock, tasks};
 use eider_core::messages::recent::RecentMessages;
 use eider_core::messages::stanza_ids::imported_id;
 use eider_core::messages::versions::LATER_ROWS_MAX;
@@ -20,7 +23,10 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::retraction::{self, Moderated};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
 
+use crate::bulk_retraction::Outcome;
+use crate::moderation::Redaction;
 use crate::task::Task;
 
 /// The moderator's address in the element `name`, and that element's id (XEP-0425 §3.1, §4). An announcement has `retract`, with
@@ -32,16 +38,56 @@ fn moderator_in(message: &Stanza, name: &str) -> Option<(String, String)> {
 }
 
 impl Task {
-    /// Erases one page of the archive. `rows` must be the oldest rows that still have `sender` as their peer. Returns `None`
+    /// Erases one page of the archive. `rows` must be the oldest rows that still have `sender` as their peer. `reply` is dropped
     /// unless the change is known to be stored.
-    pub(crate) async fn erase_rows(
+    pub(crate) async fn erase_page(
         &mut self,
-        sender: &BareJid,
+        sender: BareJid,
         rows: &[ArchivedRow],
+        reply: oneshot::Sender<Outcome>,
     ) -> Option<()> {
-        let Some(last) = rows.last() else {
-            return Some(());
+        let Some(last) = rows.last().map(|row| row.pos) else {
+            return reply.send((0, None)).ok();
         };
+        self.erase_rows(&sender, rows).await?;
+
+        let room = self.room()?;
+        let (owner, to_archive, notice) = (room.id(), room.may_archive(), room.history_notice());
+        let later = ArchiveFilter {
+            with: Some((sender.as_str().to_owned(), None)),
+            after: Some(last),
+            ..ArchiveFilter::default()
+        };
+        let mut announcement = None;
+        if self.rows(owner, &later, 1).await.ok()?.is_empty() {
+            let (done, committed) = oneshot::channel();
+            let from = self.jid.to_jid();
+            self.commit(notice, from, to_archive, Redaction::default(), Some(done))
+                .await;
+            announcement = Some(committed);
+        }
+
+        // The sender's address is replaced last, so that a retry after an interruption still finds the rows. A separate task
+        // waits for the notice, because the room's own task must finish its commit.
+        let (storage, address) = (self.shared.storage.clone(), self.jid.clone());
+        let outcome = (rows.len() as u32, Some(last.0));
+        tasks::spawn(async move {
+            if let Some(committed) = announcement
+                && !matches!(committed.await, Ok(Ok(_)))
+            {
+                return;
+            }
+            let replacing =
+                storage.erasure_replace_sender(owner, sender.as_str(), address.as_str(), last);
+            if replacing.await.is_ok() {
+                let _ = reply.send(outcome);
+            }
+        });
+        Some(())
+    }
+
+    /// Replaces the stanzas of these rows. Returns `None` unless that is known to be stored.
+    async fn erase_rows(&mut self, sender: &BareJid, rows: &[ArchivedRow]) -> Option<()> {
         let (owner, address) = (self.room()?.id(), self.jid.clone());
         let retracted = retraction::retracted(None, clock::timestamp().0, None);
         let blank = Element::new("message", ns::CLIENT)
@@ -88,7 +134,6 @@ impl Task {
             ids.push(old_id.unwrap_or_else(|| self.shared.ids.messages.encode(owner, pos.0)));
             commit.tombstones.push(Tombstone { owner, pos, bytes });
         }
-        // The sender's address is replaced last, so that a retry after an interruption still finds the rows.
         let storage = self.shared.storage.clone();
         storage.archive_commit(commit).await.ok()?;
         let room = self.room()?;
@@ -98,10 +143,7 @@ impl Task {
         for id in &ids {
             room.history.remove(&address, id);
         }
-        storage
-            .erasure_replace_sender(owner, sender.as_str(), address.as_str(), last.pos)
-            .await
-            .ok()
+        Some(())
     }
 
     /// Finds the tombstones that one moderation left for the message `target` and its versions. They are those for which

@@ -49,6 +49,7 @@ fn comparable(config: RoomConfig) -> String {
         anonymity_changes: 0,
         hats: Vec::new(),
         avatars: Vec::new(),
+        data: String::new(),
         ..config
     };
     serde_json::to_string(&config).expect("texts, numbers and switches")
@@ -117,6 +118,7 @@ pub fn configured(settings: &RoomSettings, configuration: &str) -> RoomSettings 
         anonymity_changes: before.anonymity_changes,
         hats: before.hats,
         avatars: before.avatars,
+        data: before.data,
         ..serde_json::from_str(configuration).unwrap_or_default()
     };
     if before.is_open && config.shows_jids != before.shows_jids {

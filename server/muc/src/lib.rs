@@ -37,6 +37,7 @@ pub mod importing;
 mod invitation_links;
 mod invite;
 mod iq;
+mod list_changes;
 mod loading;
 mod membership_messages;
 mod mentions;

@@ -74,6 +74,9 @@ fn apply_change(
     let mut config = before.submit(&form)?.config;
     // Archiving cannot be turned on if the host forbids archives. If it is already on, it may stay on.
     config.archived &= before.archived || archives;
+    if let Some(data) = &change.data {
+        config.data.clone_from(data);
+    }
     let mut affiliations = Vec::new();
     for (jid, affiliation) in &change.affiliations {
         let affiliation = Affiliation::from_name(affiliation).ok_or_else(|| {

@@ -70,6 +70,8 @@ pub enum Event {
     Ordered(RoomOrder),
     /// An operator sends a message without joining. The stanza's `to` holds the nickname to show as its sender.
     Posted(Incoming),
+    /// An operator has deleted the room's archived messages.
+    HistoryCleared,
     /// An operator reads the room's state.
     Inspect(Box<dyn FnOnce(&Room) + Send + Sync>),
     /// The host's group chat service was disabled.
@@ -396,6 +398,7 @@ impl Room {
                     out.refuse(&input, &error);
                 }
             }
+            Event::HistoryCleared => out.broadcast(self.history_notice()),
             Event::Inspect(read) => read(self),
             Event::SwitchedOff => self.switched_off(&mut out),
             Event::Tick => self.tick(now, &mut out),

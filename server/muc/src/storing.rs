@@ -5,6 +5,7 @@ use eider_base::errors::storage_error;
 use eider_base::fault;
 use eider_base::fault::Point;
 use eider_core::account::succession;
+use eider_core::conversations;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
@@ -205,6 +206,8 @@ impl Task {
         let stored = self.write(room.id(), &change).await;
         let Err(error) = stored else {
             fault::reached(Point::RoomChanged);
+            let accounts = room.changed_entries(&update);
+            conversations::report_room(&self.shared.sessions, &self.jid, accounts);
             if let Some(owner) = successor {
                 let config = self.shared.config.borrow().clone();
                 let storage = &*self.shared.storage;

@@ -284,9 +284,11 @@ impl Room {
         }
         // The change may take rights away, so the followers' rights are checked again before the next event.
         self.followers_checked = false;
+        let mut changes_members = false;
         for row in &ranks.affiliations {
             let old = self.affiliations.get(&row.jid).cloned().unwrap_or_default();
             let new = Entry::from(row);
+            changes_members |= (old.affiliation, old.is_muted) != (new.affiliation, new.is_muted);
             // The room of a shared group has its own address as an owner. That is not a user, and is not announced.
             if old.affiliation != new.affiliation && row.jid != self.jid.as_str() {
                 let message = self.affiliation_message(&row.jid, new.affiliation);
@@ -312,6 +314,13 @@ impl Room {
                     ..Publication::new(Node::Subscribers, event(Some(&row.jid)))
                 })));
             }
+        }
+        // Operators' subscriptions have this node. They lack the node `affiliations`, which the archive could not replay.
+        if changes_members {
+            let notice = self.members_notice();
+            let event = sub::wrap(&self.jid, Node::Config, &random_id(), &notice);
+            let publication = Publication::new(Node::Config, event);
+            effects.push(Effect::Publish(Box::new(publication)));
         }
         effects.extend(report_to(changed.into_iter()));
         effects

@@ -38,6 +38,9 @@ pub struct Profile {
     pub email: Option<String>,
     pub phone: Option<String>,
     pub photo: Option<Vec<u8>>,
+    /// The address of a picture that a backend hosts. The server never fetches it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture_url: Option<String>,
 }
 
 /// The part of a profile that a list of accounts shows.
@@ -58,6 +61,8 @@ pub struct StoredName {
     pub in_roster: Option<String>,
     /// The name in the profile, if the address is an account.
     pub in_profile: Option<String>,
+    /// The picture in that profile.
+    pub picture_url: Option<String>,
     /// Whether that account has a block list or privacy lists.
     pub has_lists: bool,
     pub has_vcard: bool,
@@ -92,7 +97,7 @@ pub trait Profiles: Sql {
     /// The profile, which is empty if none was stored.
     async fn profile_get(&self, account: AccountId) -> Result<Profile, Error> {
         let sql =
-            "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false)
+            "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false), picture_url
                    FROM profile WHERE account = $1";
         let found = self.select(statement!(sql, account)).await?.first(|row| {
             Ok(Profile {
@@ -101,6 +106,7 @@ pub trait Profiles: Sql {
                 phone: row.get(2)?,
                 photo: row.get(3)?,
                 is_name_chosen: row.get(4)?,
+                picture_url: row.get(5)?,
             })
         })?;
         Ok(found.unwrap_or_default())
@@ -114,9 +120,9 @@ pub trait Profiles: Sql {
         profile: &Profile,
         name_key: &str,
     ) -> Result<(), Error> {
-        let sql = "INSERT INTO profile (account, name, email, phone, photo, words)
-                   SELECT id, $2, $3, $4, $5, $6 FROM account WHERE id = $1
-                   ON CONFLICT (account) DO UPDATE SET name = $2, email = $3, phone = $4, photo = $5, words = $6";
+        let sql = "INSERT INTO profile (account, name, email, phone, photo, words, picture_url)
+                   SELECT id, $2, $3, $4, $5, $6, $7 FROM account WHERE id = $1
+                   ON CONFLICT (account) DO UPDATE SET name = $2, email = $3, phone = $4, photo = $5, words = $6, picture_url = $7";
         let put = statement!(
             sql,
             account,
@@ -124,7 +130,8 @@ pub trait Profiles: Sql {
             profile.email,
             profile.phone,
             profile.photo,
-            words_of(profile)
+            words_of(profile),
+            profile.picture_url
         );
         // A trigger clears the key of a changed name, so the key is written afterwards.
         let sql = "UPDATE profile SET name_key = $2 WHERE account = $1";
@@ -216,7 +223,7 @@ pub trait Profiles: Sql {
         let domain = format!("substr(item.value, {at} + 1)");
         let sql = format!(
             "SELECT item.value, c.name, p.name, coalesce(a.blocked <> '[]' OR a.privacy_lists IS NOT NULL, false), r.config,
-                    v.account IS NOT NULL
+                    v.account IS NOT NULL, p.picture_url
              FROM {items}
              LEFT JOIN roster c ON c.account = $1 AND c.jid = item.value
              LEFT JOIN account a ON a.host = {domain} AND a.localpart = {localpart}
@@ -233,6 +240,7 @@ pub trait Profiles: Sql {
                 has_lists: row.get(3)?,
                 room_config: row.get(4)?,
                 has_vcard: row.get(5)?,
+                picture_url: row.get(6)?,
             })
         })
     }

@@ -94,6 +94,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
     ("profile", "name_key", "NULL"),
+    ("profile", "picture_url", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("room_affiliation", "since", "0"),

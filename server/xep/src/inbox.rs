@@ -4,6 +4,7 @@
 //! inbox is unrelated to a session's queue of that name. A list is *incomplete* if an archive database was unavailable.
 
 mod changes;
+mod groups;
 mod versions;
 
 use std::collections::HashSet;
@@ -14,7 +15,7 @@ use eider_config::Feature;
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{self, Change, Conversation, Conversations, Mute, Place, Reaction};
 use eider_core::messages::stanza_ids::imported_time;
-use eider_core::names;
+use eider_core::names::{self, Label};
 use eider_core::push::Push;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Delivery;
@@ -70,15 +71,16 @@ struct Query {
     archived: Option<bool>,
     /// The addresses in `<select/>`, which also requests each entry's version. An empty set selects all conversations.
     selection: Option<HashSet<String>>,
+    has_all_groups: bool,
     paging: rsm::Request,
 }
 
 /// One conversation of a response.
 struct Entry<'a> {
     conversation: &'a Conversation,
-    name: Option<&'a str>,
-    /// The latest message.
-    row: &'a ArchivedRow,
+    label: Option<&'a Label>,
+    /// The latest message. Only a group can lack one.
+    row: Option<&'a ArchivedRow>,
     reaction: Option<&'a Reaction>,
     has_version: bool,
 }
@@ -113,6 +115,7 @@ impl Query {
         let select = inbox.child("select", ns::EIDER_CONVERSATIONS);
         Ok(Query {
             selection: select.map(parse_selection).transpose()?,
+            has_all_groups: select.is_some_and(groups::is_requested),
             is_unread_only: flag("unread-only")?.unwrap_or(false),
             has_messages: flag("messages")?.unwrap_or(true),
             archived: flag("archived")?,
@@ -142,8 +145,8 @@ fn totals(list: &[Conversation]) -> Element {
         .with_attr("all-unread", conversations::total(list).to_string())
 }
 
-/// The element with an entry's name and state, or an empty string if it has neither.
-fn details(conversation: &Conversation, name: Option<&str>) -> String {
+/// The elements with an entry's label, state and group, or an empty string if it has none of these.
+fn details(conversation: &Conversation, label: Option<&Label>) -> String {
     let state = conversation.state;
     // A `Change` from the default state has the same XML form, with an attribute only for each value that is not the default.
     let differences = Change {
@@ -152,18 +155,24 @@ fn details(conversation: &Conversation, name: Option<&str>) -> String {
         pinned: state.is_pinned.then_some(true),
         archived: state.is_archived.then_some(true),
         read: state.is_marked_unread.then_some(false),
-        deletes: false,
+        deletes: state.is_deleted,
     };
     let element = differences
         .to_element()
         .with_attr_opt("mentioned", conversation.is_mentioned.then_some("true"))
         .with_attr_opt("left", state.has_left.then_some("true"))
         .with_attr_opt("added-by", conversation.is_added_by_user.then_some("user"))
-        .with_attr_opt("name", name);
-    if element.attrs().is_empty() {
-        return String::new();
+        .with_attr_opt("name", label.and_then(|one| one.name.as_deref()))
+        .with_attr_opt("picture", label.and_then(|one| one.picture_url.as_deref()));
+
+    let mut xml = String::new();
+    if !element.attrs().is_empty() {
+        xml = element.to_xml();
     }
-    element.to_xml()
+    if let Some(group) = &conversation.group {
+        xml.push_str(&groups::element(conversation, group).to_xml());
+    }
+    xml
 }
 
 /// The element for somebody's reaction to one of the user's messages. `id` is the reaction's stanza-id.
@@ -276,10 +285,7 @@ impl Inbox {
         let at_once = request.config.archive.queries_per_account;
         let limiter = self.archives.limiter(account.id, at_once);
         let _turn = limiter.acquire().await;
-        let list = self
-            .conversations
-            .list(&request.config, &account, account.states());
-        let listed = list.await.map_err(|error| storage_error(&error))?;
+        let listed = self.list(&request, &account, query.has_all_groups).await?;
         let mut list = listed.items;
         let mut fin = totals(&list);
         list.retain(|one| query.includes(one));
@@ -323,7 +329,8 @@ impl Inbox {
             fin.push(Element::new("truncated", ns::EIDER_CONVERSATIONS));
         }
         if has_versions {
-            fin.push(Element::new("select", ns::EIDER_CONVERSATIONS));
+            let select = Element::new("select", ns::EIDER_CONVERSATIONS);
+            fin.push(groups::confirm(select, query.has_all_groups));
         }
         Ok(Some(fin.with_child(set.to_element())))
     }
@@ -343,14 +350,17 @@ impl Inbox {
         let reactions = self.conversations.reactions(&conversations).await;
         let reactions = reactions.map_err(|error| storage_error(&error))?;
         for (conversation, row) in page {
-            let entry = row.as_ref().map(|row| Entry {
+            if row.is_none() && conversation.has_message() {
+                continue;
+            }
+            let entry = Entry {
                 conversation,
-                name: names.get(&conversation.with).map(String::as_str),
-                row,
+                label: names.get(&conversation.with),
+                row: row.as_ref(),
                 reaction: reactions.get(&conversation.with),
                 has_version: has_versions,
-            });
-            if let Some(message) = entry.and_then(|entry| self.message(session, &entry, query_id)) {
+            };
+            if let Some(message) = self.message(session, &entry, query_id) {
                 let _ = session.mailbox.push(Delivery::answer(message));
             }
         }
@@ -364,7 +374,6 @@ impl Inbox {
         entry: &Entry<'_>,
         query_id: Option<&str>,
     ) -> Option<Stanza> {
-        let row = entry.row;
         let Conversation {
             with,
             owner,
@@ -379,10 +388,14 @@ impl Inbox {
         } else {
             with.as_str()
         };
-        let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
-        let stanza_id = self.conversations.ids.of(*owner, archive, *latest, &stored);
-        let id = attribute("id", &stanza_id);
-        let mut content = details(entry.conversation, entry.name);
+        let (mut shown, mut id) = (None, String::new());
+        if let Some(row) = entry.row {
+            let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
+            let stanza_id = self.conversations.ids.of(*owner, archive, *latest, &stored);
+            id = attribute("id", &stanza_id);
+            shown = Some((row, stored));
+        }
+        let mut content = details(entry.conversation, entry.label);
         if entry.has_version {
             let version = self.version(entry.conversation, &content).to_string();
             let element = Element::new("version", ns::EIDER_CONVERSATIONS).with_text(version);
@@ -400,21 +413,19 @@ impl Inbox {
             attribute("jid", with),
         );
         if let Some(query_id) = query_id {
-            // An imported message keeps the time that it had on the old server.
-            let imported = row
-                .pos
-                .is_imported()
-                .then(|| imported_time(&stored, archive));
-            let delay = Delay::new(imported.flatten().unwrap_or(at.0), session.bare.clone());
-            xml.extend([
-                "<result xmlns='",
-                ns::MAM,
-                "'",
-                &attribute("queryid", query_id),
-                &id,
-                ">",
-            ]);
-            forwarding::write(&mut xml, &stored, Some(&delay));
+            // The result of a group without a message is empty, and only names the request.
+            let query_id = attribute("queryid", query_id);
+            xml.extend(["<result xmlns='", ns::MAM, "'", &query_id, &id, ">"]);
+            if let Some((row, stored)) = shown {
+                // An imported message keeps the time that it had on the old server.
+                let imported = row
+                    .pos
+                    .is_imported()
+                    .then(|| imported_time(&stored, archive));
+                let delay = Delay::new(imported.flatten().unwrap_or(at.0), session.bare.clone());
+                let stored = groups::with_sender(stored, row, entry.conversation, &session.bare);
+                forwarding::write(&mut xml, &stored, Some(&delay));
+            }
             xml.push_str("</result>");
         }
         xml.push_str("</message>");

@@ -1,4 +1,4 @@
-//! The request for the names of several people, which saves a client one vCard request for each member of a group.
+//! The request for the names and pictures of several people, which saves a client one vCard request for each member of a group.
 
 use std::sync::Arc;
 
@@ -55,10 +55,11 @@ async fn answer(accounts: &AccountCache, request: &Request) -> Answer {
 
     let mut result = Element::new("names", ns::EIDER_NAMES);
     for person in &people {
-        if let Some(name) = found.remove(person.as_str()) {
+        if let Some(label) = found.remove(person.as_str()) {
             let item = Element::new("item", ns::EIDER_NAMES)
                 .with_attr("jid", person.as_str())
-                .with_attr("name", name);
+                .with_attr_opt("name", label.name)
+                .with_attr_opt("picture", label.picture_url);
             result.push(item);
         }
     }

@@ -1,10 +1,12 @@
 //! Operations that delete all archived messages of one account or room.
 
 use eider_base::clock;
+use eider_core::conversations;
 use eider_storage::{ArchiveRetention, Cause, RoomFound};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement, rooms};
+use crate::acting;
 use crate::protocol::{Failure, FailureKind};
 use crate::runtime::maintenance::retention::retain;
 
@@ -44,6 +46,7 @@ impl Operation for UserClearHistory {
     type Output = HistoryCleared;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-clear-history")
         .freeing_space()
+        .on(Placement::Home)
         .needs(Needs::Database)
         .title("Clear history")
         .success("The history was cleared.")
@@ -52,10 +55,15 @@ impl Operation for UserClearHistory {
     audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let owner = context.account_id(&context.account(&self.account)?).await?;
+        let account = context.account(&self.account)?;
+        let owner = context.account_id(&account).await?;
         let messages = retain(context.storage(), owner, KEEP_NOTHING, Cause::Request).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
+        if let Ok(live) = context.live() {
+            let address = acting::address(&account.jid())?.bare();
+            conversations::report_cleared_archive(&live.accounts.sessions, &address);
+        }
         Ok(HistoryCleared { messages })
     }
 }
@@ -78,15 +86,15 @@ impl Operation for RoomClearHistory {
         let found = storage
             .room_find(room.domain(), name, clock::timestamp())
             .await?;
-        let Some(RoomFound::Room(record, ..)) = found else {
+        let Some(RoomFound::Room(record, affiliations, _)) = found else {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
         let messages = retain(storage, record.id, KEEP_NOTHING, Cause::Request).await?;
-        // A loaded room keeps its latest messages in memory for clients that join, so it must be reloaded.
         if let Ok(live) = context.live() {
-            live.rooms.reload(&room).await;
+            live.rooms.history_cleared(&room).await;
         }
+        rooms::report_entries(context, &room, &affiliations);
         Ok(HistoryCleared { messages })
     }
 }

@@ -1,11 +1,17 @@
-//! The operations on an account's conversation list. Reading it needs the same rights as reading the archive.
+//! The operations on an account's conversation list. Reading it needs the same rights as reading the archive, except for the
+//! unread counts, which name no contact and show no message.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{self, Change, Conversation, Conversations, Mute, Place, States};
 use eider_core::names;
 use eider_storage::{ArchivedRow, Timestamp};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::{Context, Declaration, Entry, Operation, Paging, Placement, archive, host_of};
 use crate::accounts::date;
@@ -15,6 +21,7 @@ use crate::protocol::{Failure, FailureKind};
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ConversationList>(),
     Entry::of::<ConversationSet>(),
+    Entry::of::<UserUnread>(),
 ];
 
 inputs! {
@@ -57,6 +64,79 @@ inputs! {
         /// Hides its history from this account, and removes it from the list until the next message. This cannot be undone.
         pub delete: Option<bool>,
     }
+
+    /// Counts an account's unread messages, for example for a reminder by email. It shows no message and names no contact.
+    pub struct UserUnread {
+        /// The account's bare JID.
+        pub account: String,
+    }
+}
+
+/// The service that computes lists, and the account whose list is wanted.
+async fn service_for(
+    context: &Context,
+    account: &str,
+) -> Result<(Conversations, Arc<CachedAccount>), Failure> {
+    let service = Conversations {
+        storage: context.commands.storage.clone(),
+        accounts: context.live()?.accounts.cache.clone(),
+        ids: context.live()?.stanza_ids.clone(),
+        // Decides which rooms the account may read, and from which position in their archives.
+        readable_after: eider_muc::readable_after,
+    };
+    let address = acting::address(account)?.bare();
+    let known = service.accounts.load(&address).await?;
+    let missing = || format!("there is no account {account}");
+    let known = known.ok_or_else(|| Failure::new(FailureKind::NotFound, missing()))?;
+    Ok((service, known))
+}
+
+/// Keeps the entries that XEP-0430 lists, if the caller may see them. A room belongs to its own host, which the caller must
+/// therefore administer too.
+fn retain_shown(list: &mut Vec<Conversation>, context: &Context) {
+    let may_read = |room: &str| {
+        host_of(room, &context.config).is_some_and(|host| context.caller.hosts.allows(host))
+    };
+    list.retain(|one| one.has_message() && !one.state.is_deleted);
+    list.retain(|one| one.group.is_none() || may_read(&one.with));
+}
+
+impl Operation for UserUnread {
+    type Output = UnreadCounts;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-unread");
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let id = context.account_id(&account).await?;
+        let (service, known) = service_for(context, &account.jid()).await?;
+        let states = States::read(context.storage(), id).await?;
+        let listing = service.list_with_groups(&context.config, &known, &states);
+        let mut listed = listing.await?;
+        retain_shown(&mut listed.items, context);
+        listed.items.retain(|one| one.counted() > 0);
+
+        let mut counts = UnreadCounts {
+            unread: conversations::total(&listed.items),
+            in_chats: 0,
+            rooms: Vec::new(),
+            latest_at: listed.items.iter().map(|one| one.at).max().map(date),
+            incomplete: listed.is_incomplete,
+        };
+        for one in listed.items {
+            if one.group.is_none() {
+                counts.in_chats += one.unread;
+                continue;
+            }
+            counts.rooms.push(UnreadRoom {
+                room: one.with,
+                unread: one.unread,
+                latest_at: date(one.at),
+            });
+        }
+        Ok(counts)
+    }
 }
 
 impl Operation for ConversationList {
@@ -69,29 +149,13 @@ impl Operation for ConversationList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = archive::open(context, &self.account, &self.reason).await?;
-        let service = Conversations {
-            storage: context.commands.storage.clone(),
-            accounts: context.live()?.accounts.cache.clone(),
-            ids: context.live()?.stanza_ids.clone(),
-            // Decides which rooms the account may read, and from which position in their archives.
-            readable_after: eider_muc::readable_after,
-        };
-        let known = service
-            .accounts
-            .load(&acting::address(&self.account)?.bare())
-            .await?;
-        let missing = || format!("there is no account {}", self.account);
-        let known = known.ok_or_else(|| Failure::new(FailureKind::NotFound, missing()))?;
+        let (service, known) = service_for(context, &self.account).await?;
         // This member's cache may not have heard of a change yet that another member has just confirmed.
         let states = States::read(context.storage(), account).await?;
-        let listed = service.list(&context.config, &known, &states).await?;
+        let listing = service.list_with_groups(&context.config, &known, &states);
+        let listed = listing.await?;
         let mut list = listed.items;
-        // `owner` is whose archive has the messages: the account's for a chat, and the room's for a room. A room's archive
-        // belongs to the room's host, which the caller must therefore administer too.
-        let may_read = |room: &str| {
-            host_of(room, &context.config).is_some_and(|host| context.caller.hosts.allows(host))
-        };
-        list.retain(|one| one.owner == account || may_read(&one.with));
+        retain_shown(&mut list, context);
         let unread = conversations::total(&list);
         if let Some(after) = &self.after {
             let start = start_after(&list, after)?;
@@ -114,10 +178,14 @@ impl Operation for ConversationList {
             let stanza = Stanza::parse_stored(row?.bytes).ok()?;
             let room = one.owner != account;
             let archive = if room { &one.with } else { &self.account };
+            let label = names.get(&one.with).cloned().unwrap_or_default();
+            let data = one.group.as_ref().map_or("", |group| group.data.as_str());
             Some(ConversationEntry {
                 with: one.with.clone(),
                 room,
-                name: names.get(&one.with).cloned(),
+                name: label.name,
+                picture_url: label.picture_url,
+                data: serde_json::from_str(data).ok(),
                 state: ConversationState::of(one),
                 unread: one.unread,
                 mentioned: one.is_mentioned,
@@ -205,6 +273,32 @@ impl Operation for ConversationSet {
     }
 }
 
+/// An account's unread messages. A conversation counts up to 100, and none if the user has muted or left it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct UnreadCounts {
+    /// Their number. This is the badge.
+    pub unread: u32,
+    /// The number of those in one-to-one chats.
+    pub in_chats: u32,
+    /// The rooms with unread messages, in the order of the conversation list.
+    pub rooms: Vec<UnreadRoom>,
+    /// The time of the latest message in any conversation with unread messages.
+    pub latest_at: Option<String>,
+    /// Whether an archive database is unavailable, so that the numbers may be wrong.
+    pub incomplete: bool,
+}
+
+/// A room with unread messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct UnreadRoom {
+    /// Its address.
+    pub room: String,
+    /// Their number.
+    pub unread: u32,
+    /// The time of its latest message.
+    pub latest_at: String,
+}
+
 /// A page of the conversation list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct ConversationPage {
@@ -232,6 +326,12 @@ pub struct ConversationEntry {
     /// The name of the contact or the room, if the account may see one.
     #[serde(default)]
     pub name: Option<String>,
+    /// The URL of the contact's picture, if a backend has set one and the account may see it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture_url: Option<String>,
+    /// The data that a backend has set for the room.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<BTreeMap<String, Value>>,
     /// Whether the user has muted, pinned, archived, marked or left it.
     #[serde(default)]
     pub state: ConversationState,

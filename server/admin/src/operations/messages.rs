@@ -3,9 +3,12 @@
 mod content;
 mod once;
 
+use std::collections::BTreeMap;
+
 use eider_config::{Config, Feature};
 use eider_core::account::changes::Account;
 use eider_core::messages::recent::RecentMessages;
+use eider_core::peers::FeatureLevel;
 use eider_storage::{AccountId, Timestamp};
 use eider_xep::pep::token;
 use eider_xmpp::element::Element;
@@ -14,6 +17,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 pub use self::once::KeyedAttempt;
 use super::{Context, Declaration, Entry, Operation, Placement, rooms};
@@ -39,6 +43,18 @@ inputs! {
         pub id: Option<String>,
         /// The URL of an attached file (XEP-0066). Most clients show it inline only if there is no text.
         pub attachment: Option<String>,
+        /// The name of that file (XEP-0385). Without it, apps show the end of the URL.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub attachment_name: Option<String>,
+        /// Its media type, for example `image/jpeg`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub attachment_type: Option<String>,
+        /// Its size in bytes.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub attachment_size: Option<u64>,
+        /// Your own data (XEP-0335). Apps and hooks get it as `data`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub data: Option<BTreeMap<String, Value>>,
         /// Edits the sender's earlier message that has this `id` (XEP-0308).
         pub replace: Option<String>,
         /// Retracts the sender's earlier message that has this `id` or, in a room, this `stanza_id` (XEP-0424).
@@ -65,6 +81,10 @@ impl Operation for MessageSend {
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.from.as_deref().unwrap_or(&self.to)]
+    }
+
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        (self.data.is_some() || self.describes_attachment()).then_some(FeatureLevel::V0_6)
     }
 
     /// It runs on the home of the room, or else of the sending account, or else of the recipient.
@@ -173,6 +193,7 @@ impl MessageSend {
     async fn sending_account(&self, context: &Context, from: &str) -> Result<BareJid, Failure> {
         let has_content = !self.body.is_empty()
             || self.attachment.is_some()
+            || self.data.is_some()
             || self.xml.is_some()
             || self.replace.is_some();
         if self.retract.is_some() && !has_content {

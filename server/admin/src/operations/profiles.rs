@@ -1,6 +1,6 @@
 //! Operations on the display names and profiles of accounts.
 
-use eider_core::account::profile::{TEXT_MAX, add_to_vcard};
+use eider_core::account::profile::{PICTURE_URL_BYTES_MAX, TEXT_MAX, add_to_vcard, is_picture_url};
 use eider_storage::Profile;
 use eider_xmpp::element::Element;
 use eider_xmpp::payload::vcard;
@@ -31,6 +31,9 @@ inputs! {
         pub email: Option<String>,
         /// The telephone number. An empty text removes it.
         pub phone: Option<String>,
+        /// The URL of a picture, which apps get with the name. The server never fetches it. An empty text removes it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub picture_url: Option<String>,
     }
 }
 
@@ -47,6 +50,9 @@ pub struct ProfileInfo {
     pub phone: Option<String>,
     /// Its own avatar, or else the photo from its source, as a `data:` URL.
     pub avatar: Option<String>,
+    /// The URL of the picture that a backend has set.
+    #[serde(default)]
+    pub picture_url: Option<String>,
     /// The names of its shared groups.
     pub groups: Vec<String>,
 }
@@ -78,6 +84,7 @@ async fn show(context: &Context, address: &str) -> Result<ProfileInfo, Failure> 
                 vcard::encode(&photo.bytes)
             )
         }),
+        picture_url: profile.picture_url,
         groups: groups.into_iter().map(|group| group.name).collect(),
     })
 }
@@ -96,7 +103,7 @@ impl Operation for ProfileShow {
 
 /// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn profile_details() -> Value {
-    json!({ "name": null, "email": null, "phone": null, "avatar": null, "groups": [] })
+    json!({ "name": null, "email": null, "phone": null, "avatar": null, "picture_url": null, "groups": [] })
 }
 
 impl Operation for ProfileSet {
@@ -119,6 +126,14 @@ impl Operation for ProfileSet {
             );
             return Err(Failure::usage(what));
         }
+        if let Some(url) = &self.picture_url
+            && !url.is_empty()
+            && !is_picture_url(url)
+        {
+            return Err(Failure::usage(format!(
+                "picture_url must begin with https:// or http://, and have no space and at most {PICTURE_URL_BYTES_MAX} bytes"
+            )));
+        }
         let account = context.account(&self.account)?;
         let id = context.account_id(&account).await?;
         let old = context.storage().profile_get(id).await?;
@@ -128,6 +143,7 @@ impl Operation for ProfileSet {
             email: self.email.or(old.email),
             phone: self.phone.or(old.phone),
             photo: old.photo,
+            picture_url: self.picture_url.or(old.picture_url),
         };
         let jid = acting::address(&account.jid())?.bare();
         context.accounts().set_profile(&jid, id, new).await?;

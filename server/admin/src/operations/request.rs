@@ -3,6 +3,7 @@
 use std::fmt;
 
 use eider_config::Config;
+use eider_core::peers::FeatureLevel;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use serde_json::Value;
@@ -25,6 +26,9 @@ pub trait Invocation: Send + Sync {
     fn destination(&self, _config: &Config) -> Option<&str> {
         self.addresses().first().copied()
     }
+
+    /// The result of [`Operation::needed_level`].
+    fn level(&self) -> Option<FeatureLevel>;
 
     /// The result of [`Operation::audit`].
     fn audited_arguments(&self) -> Value;
@@ -53,6 +57,10 @@ impl<O: Operation> Invocation for O {
 
     fn destination(&self, config: &Config) -> Option<&str> {
         self.place(config)
+    }
+
+    fn level(&self) -> Option<FeatureLevel> {
+        self.needed_level()
     }
 
     fn audited_arguments(&self) -> Value {

@@ -2,18 +2,23 @@
 
 mod members;
 
+use std::collections::BTreeMap;
+
 use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
+use eider_core::conversations;
 use eider_core::hooks::room_members;
+use eider_core::peers::FeatureLevel;
 use eider_core::presence::RoomChange;
+use eider_muc::RoomConfig;
 use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, data};
 use crate::accounts::{date, hosts_for_hint};
 use crate::acting;
 use crate::paging::{Page, slice};
@@ -88,6 +93,9 @@ inputs! {
         pub affiliations: Vec<(String, String)>,
         /// Subscribes the owner and the members on the room's host (MUC/Sub), so that they get its messages without joining.
         pub subscribe: Option<bool>,
+        /// Your own data, of up to 2,048 bytes as JSON. The conversation list of each member carries it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub data: Option<BTreeMap<String, Value>>,
     }
 
     /// Changes a room's configuration and affiliations.
@@ -103,6 +111,9 @@ inputs! {
         pub affiliations: Vec<(String, String)>,
         /// Subscribes the host's accounts in `affiliations` to the room (MUC/Sub), or unsubscribes them if false.
         pub subscribe: Option<bool>,
+        /// Replaces your own data, of up to 2,048 bytes as JSON. An empty object removes it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub data: Option<BTreeMap<String, Value>>,
     }
 
     /// Mutes a user in a room, whether or not the user is a member or is in the room now.
@@ -223,6 +234,10 @@ impl Operation for RoomCreate {
         .success("The room was created.");
     concerns!(room, owner);
 
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        self.data.is_some().then_some(FeatureLevel::V0_6)
+    }
+
     fn audit(&self) -> Value {
         let mut arguments =
             audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe);
@@ -236,6 +251,7 @@ impl Operation for RoomCreate {
         let mut change = RoomChange {
             fields: self.fields,
             affiliations: self.affiliations,
+            data: self.data.as_ref().map(data::of_room).transpose()?,
             ..RoomChange::default()
         };
         change.affiliations.retain(|(jid, _)| *jid != owner);
@@ -263,7 +279,7 @@ fn audited_change(
 
 /// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn room_details() -> Value {
-    json!({ "name": "", "owners": [], "admins": [], "members": [], "banned": [], "settings": [] })
+    json!({ "name": "", "owners": [], "admins": [], "members": [], "banned": [], "settings": [], "data": null })
 }
 
 impl Operation for RoomSet {
@@ -277,8 +293,17 @@ impl Operation for RoomSet {
         .success("The room was changed.");
     concerns!(room);
 
+    fn needed_level(&self) -> Option<FeatureLevel> {
+        self.data.is_some().then_some(FeatureLevel::V0_6)
+    }
+
     fn audit(&self) -> Value {
-        audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe)
+        let mut arguments =
+            audited_change(&self.room, &self.fields, &self.affiliations, self.subscribe);
+        if self.data.is_some() {
+            arguments["changes_data"] = true.into();
+        }
+        arguments
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -286,6 +311,7 @@ impl Operation for RoomSet {
         let mut change = RoomChange {
             fields: self.fields,
             affiliations: self.affiliations,
+            data: self.data.as_ref().map(data::of_room).transpose()?,
             ..RoomChange::default()
         };
         let (storage, changes) = (context.storage(), context.accounts());
@@ -405,6 +431,9 @@ pub struct RoomInfo {
     /// Its configuration. Lists of rooms leave it empty.
     #[serde(default)]
     pub settings: Vec<RoomSetting>,
+    /// The backend's own data, if it has any. Lists of rooms leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<BTreeMap<String, Value>>,
 }
 
 /// One field of a room's configuration form.
@@ -539,14 +568,17 @@ fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> R
         members: jids_with("member"),
         banned: jids_with("outcast"),
         settings: Vec::new(),
+        data: None,
     }
 }
 
 pub(crate) async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
     let (record, affiliations) = find(storage, room).await?;
     let fields = eider_muc::fields_of(&record.settings);
+    let config: RoomConfig = serde_json::from_slice(&record.settings.config).unwrap_or_default();
     Ok(RoomInfo {
         settings: fields.into_iter().map(RoomSetting::from).collect(),
+        data: serde_json::from_str(&config.data).ok(),
         ..info(&record, room.domain(), &affiliations)
     })
 }
@@ -683,5 +715,14 @@ async fn create(
         .await?;
     // Apply the new subscriptions (MUC/Sub) to the subscribers' running sessions.
     context.accounts().subscriptions_changed(room, change).await;
+    report_entries(context, room, &affiliations);
     show(storage, room).await
+}
+
+/// Tells the sessions of these users to read the room's entry in their conversation lists again.
+pub(super) fn report_entries(context: &Context, room: &BareJid, rows: &[RoomAffiliation]) {
+    if let Ok(live) = context.live() {
+        let accounts = rows.iter().filter_map(|row| BareJid::parse(&row.jid).ok());
+        conversations::report_room(&live.accounts.sessions, room, accounts.collect());
+    }
 }

@@ -58,6 +58,7 @@ disabled-users {"request":"disabled-users","host":"one.example","limit":5}
 online-users {"request":"online-users","host":"one.example","active":true,"limit":5}
 conversation-list {"request":"conversation-list","account":"a@one.example","reason":"case 7","limit":5}
 conversation-set {"request":"conversation-set","account":"a@one.example","with":"b@x","muted":true}
+user-unread {"request":"user-unread","account":"a@one.example"}
 archive-conversations {"request":"archive-conversations","account":"a@one.example","reason":"case 7","limit":5}
 archive-messages {"request":"archive-messages","account":"a@one.example","reason":"case 7","with":"b@x","after":3,"limit":5}
 group-list {"request":"group-list","host":"one.example","after":"A","limit":5}
@@ -76,6 +77,7 @@ notice-show {"request":"notice-show","host":"one.example"}
 motd-set {"request":"motd-set","host":"one.example","text":"hunter2"}
 welcome-set {"request":"welcome-set","host":"one.example","text":"hunter2"}
 message-send {"request":"message-send","to":"a@one.example","body":"hunter2"}
+message-send {"request":"message-send","to":"a@one.example","body":"","attachment":"a","attachment_name":"hunter2","data":{"a":"hunter2"}}
 roster-set {"request":"roster-set","account":"a@one.example","contact":"b@x","name":"B","groups":["g"]}
 roster-remove {"request":"roster-remove","account":"a@one.example","contact":"b@x"}
 vcard-show {"request":"vcard-show","account":"a@one.example"}
@@ -101,6 +103,7 @@ room-show {"request":"room","wanted":"show","room":"r@conference.one.example"}
 room-create {"request":"room","wanted":"create","room":"r@conference.one.example","owner":"a@one.example","fields":[["roomsecret","hunter2"]],"affiliations":[]}
 room-occupants {"request":"room-occupants","room":"r@conference.one.example","after":"a","limit":5}
 room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[["roomsecret","hunter2"]],"affiliations":[["b@x","member"]]}
+room-set {"request":"room","wanted":"set","room":"r@conference.one.example","fields":[],"affiliations":[],"data":{"a":"hunter2"}}
 room-mute {"request":"room-mute","room":"r@conference.one.example","jid":"b@x"}
 room-unmute {"request":"room-unmute","room":"r@conference.one.example","jid":"b@x"}
 room-moderate {"request":"room-moderate","room":"r@conference.one.example","id":"1"}

@@ -20,6 +20,9 @@ pub struct Profile {
     /// The telephone number; an empty text removes it
     #[arg(long)]
     phone: Option<String>,
+    /// The URL of a picture for apps, which the server never fetches; an empty text removes it
+    #[arg(long, value_name = "URL")]
+    picture_url: Option<String>,
 }
 
 pub async fn run(global: &Global, profile: Profile) -> Result<(), Failure> {
@@ -28,8 +31,9 @@ pub async fn run(global: &Global, profile: Profile) -> Result<(), Failure> {
         name,
         email,
         phone,
+        picture_url,
     } = profile;
-    let info = if name.is_none() && email.is_none() && phone.is_none() {
+    let info = if name.is_none() && email.is_none() && phone.is_none() && picture_url.is_none() {
         ask(global, ProfileShow { account }).await?
     } else {
         let request = ProfileSet {
@@ -37,6 +41,7 @@ pub async fn run(global: &Global, profile: Profile) -> Result<(), Failure> {
             name,
             email,
             phone,
+            picture_url,
         };
         ask(global, request).await?
     };
@@ -52,6 +57,9 @@ pub async fn run(global: &Global, profile: Profile) -> Result<(), Failure> {
         ("groups", groups),
     ] {
         output::line(format_args!("{label:7}{}", value.unwrap_or_default()));
+    }
+    if let Some(url) = info.picture_url {
+        output::line(format_args!("picture {url}"));
     }
     Ok(())
 }

@@ -60,6 +60,7 @@ async fn save_profile(
             name,
             email,
             phone,
+            picture_url: None,
         };
         visit.call(profile).await?;
     }

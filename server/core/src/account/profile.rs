@@ -21,6 +21,18 @@ use crate::roster::group_cache::GroupCache;
 /// The most characters in a name, an email address or a telephone number.
 pub const TEXT_MAX: usize = 200;
 const PHOTO_BYTES: usize = 128 * 1024;
+/// The most bytes in the URL of a picture.
+pub const PICTURE_URL_BYTES_MAX: usize = 2048;
+
+/// Whether a text can be the URL of a picture. Apps put it into pages, so no other scheme is allowed.
+pub fn is_picture_url(text: &str) -> bool {
+    let rest = text
+        .strip_prefix("https://")
+        .or_else(|| text.strip_prefix("http://"));
+    text.len() <= PICTURE_URL_BYTES_MAX
+        && rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'))
+        && text.chars().all(|c| is_printable(c) && !c.is_whitespace())
+}
 
 /// Removes the bidirectional embeddings, overrides and isolates, with which a name could look like another or reverse the text
 /// after it. The marks that right-to-left names need stay.
@@ -29,7 +41,7 @@ pub(crate) fn without_bidi_controls(mut text: String) -> String {
     text
 }
 
-/// Cuts a profile's texts to printable, single-spaced lines, and drops a photo that is too large.
+/// Cuts a profile's texts to printable, single-spaced lines. Drops a photo that is too large, and an invalid URL.
 pub fn cleaned(profile: Profile) -> Profile {
     let clean = |text: Option<String>| {
         let mut text = without_bidi_controls(text?);
@@ -47,6 +59,7 @@ pub fn cleaned(profile: Profile) -> Profile {
         photo: profile
             .photo
             .filter(|photo| (1..=PHOTO_BYTES).contains(&photo.len())),
+        picture_url: profile.picture_url.filter(|url| is_picture_url(url)),
     }
 }
 
@@ -235,6 +248,15 @@ mod tests {
             ("\u{202e}", None),
         ] {
             assert_eq!(named(given).name.as_deref(), kept);
+        }
+    }
+
+    #[test]
+    fn a_picture_needs_a_web_url() {
+        assert!(is_picture_url("https://cdn.example/安娜.png?sig=1"));
+        let long = format!("https://a.example/{}", "a".repeat(PICTURE_URL_BYTES_MAX));
+        for text in ["", "https://", "javascript:1", "https://a b", long.as_str()] {
+            assert!(!is_picture_url(text), "{text}");
         }
     }
 }

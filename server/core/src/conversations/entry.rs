@@ -13,12 +13,17 @@ use eider_storage::{AccountId, Position, Timestamp};
 use eider_xmpp::jid::BareJid;
 
 use super::cache::Summary;
+use super::group::Group;
 use super::notices::Notices;
 use super::state::{Bookmarked, State, States};
 use super::update::Room;
+use crate::added_by::AddedBy;
 use crate::messages::stanza_ids::StanzaIds;
 
-/// A chat or a room with at least one message.
+/// The position of the latest message in an entry that has none.
+const NO_MESSAGE: Position = Position(0);
+
+/// A chat or a room. It has at least one message, except in the list with all groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conversation {
     /// The bare JID of the contact or the room.
@@ -29,7 +34,7 @@ pub struct Conversation {
     pub last: Position,
     /// The position of the latest message.
     pub latest: Position,
-    /// The time of the latest message.
+    /// The time of the latest message, or else of the room's creation.
     pub at: Timestamp,
     /// The row that has the latest message as it now reads: its newest correction, or the message itself.
     pub shown: Position,
@@ -47,6 +52,8 @@ pub struct Conversation {
     pub is_members_only: bool,
     /// Whether it is a room of which a user, who may be a stranger, has made the account a member.
     pub is_added_by_user: bool,
+    /// Set for each room in the list with all groups.
+    pub group: Option<Box<Group>>,
 }
 
 /// The sort key of the conversation list. The order is descending: pinned conversations first, and then the newest.
@@ -57,6 +64,10 @@ pub struct Place {
 }
 
 impl Conversation {
+    pub fn has_message(&self) -> bool {
+        self.latest != NO_MESSAGE
+    }
+
     pub fn place(&self) -> Place {
         Place {
             is_pinned: self.state.is_pinned,
@@ -150,7 +161,22 @@ impl Entries<'_> {
             state,
             is_subscribed,
             is_members_only: room.is_some_and(|room| room.is_members_only),
-            is_added_by_user: room.is_some_and(|room| room.is_added_by_user),
+            is_added_by_user: room.is_some_and(|room| room.group.added_by == Some(AddedBy::User)),
+            group: None,
         })
+    }
+
+    /// The entry of a room in the list with all groups. It has no message if there is none, or if the user has deleted them.
+    pub fn build_group(&self, room: &Room, last: i64, summary: Summary) -> Option<Conversation> {
+        let summary = Summary {
+            latest: summary.latest.or(Some((room.created_at.0, NO_MESSAGE.0))),
+            ..summary
+        };
+        let mut entry = self.build(room.jid.clone(), Some(room), last, summary)?;
+        if entry.state.is_deleted {
+            (entry.latest, entry.shown, entry.reaction) = (NO_MESSAGE, NO_MESSAGE, None);
+        }
+        entry.group = Some(Box::new(room.group.clone()));
+        Some(entry)
     }
 }

@@ -21,6 +21,7 @@ use eider_xmpp::stanza::{MessageType, Stanza};
 
 use super::UNREAD_MAX;
 use super::cache::Summary;
+use super::group::is_history_change;
 use super::notices::NoticeSearch;
 use super::update::Room;
 use crate::messages::stanza_ids::StanzaIds;
@@ -86,7 +87,8 @@ pub(super) struct Scan {
     /// The ids of retracted messages that have not been reached yet, each with whether the account itself has sent the retraction
     /// in a one-to-one chat (`is_own_side`).
     retracted: HashSet<(String, bool)>,
-    /// Whether any row was a retraction. Tombstones do not show what they corrected, so it may have reached any older row.
+    /// Whether any row was a retraction, or has announced an erasure. Tombstones do not show what they corrected, so it may have
+    /// reached any older row.
     has_retraction: bool,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
@@ -235,6 +237,7 @@ impl Scan {
             is_marked |= !is_own_side && self.marked.contains(&id);
             is_retracted |= self.retracted.remove(&(id, is_own_side)) && !is_room;
         }
+        self.has_retraction |= is_history_change(&stanza);
         if let Some(target) = retraction::target(&stanza) {
             self.has_retraction = true;
             self.retracted.insert((target, is_own_side));

@@ -15,13 +15,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use eider_storage::{AccountId, Error, Position, PubsubItem, Window};
+use eider_storage::{AccountId, Error, Position, PubsubItem, Timestamp, Window};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 
 use super::cache::{Cache, SummarisedState};
 use super::scan::Scan;
-use super::{Conversations, WINDOWS_MAX};
+use super::{Conversations, Group, WINDOWS_MAX};
 
 /// The number of newest chats that a list keeps when it is computed, or has grown to twice this size.
 pub(super) const CHATS_MAX: usize = 10_000;
@@ -32,7 +32,7 @@ const NEW_PAGES_MAX: usize = 4;
 /// Storing this many conversations costs about as much as reading one archive row again.
 const CONVERSATIONS_PER_ROW: usize = 32;
 
-/// A room whose archive the account may read.
+/// A room whose messages the account may read.
 pub(super) struct Room {
     pub id: AccountId,
     pub jid: String,
@@ -50,7 +50,8 @@ pub(super) struct Room {
     pub nicks: Vec<String>,
     pub is_subscribed: bool,
     pub is_members_only: bool,
-    pub is_added_by_user: bool,
+    pub created_at: Timestamp,
+    pub group: Group,
 }
 
 /// One update of one account's list.

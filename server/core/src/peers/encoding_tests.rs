@@ -323,6 +323,20 @@ fn room_orders(lines: &mut Lines) {
             mutes: vec![("a@h".into(), true)],
         },
     });
+    lines.acked(messages::RoomOrder {
+        room: bare("r@m"),
+        order: Order::Data {
+            fields: Vec::new(),
+            affiliations: Vec::new(),
+            subscriptions: Vec::new(),
+            mutes: Vec::new(),
+            data: "{}".into(),
+        },
+    });
+    lines.acked(messages::EntryChanged {
+        account: bare("a@h"),
+        room: bare("r@m"),
+    });
 }
 
 fn accounts(lines: &mut Lines) {

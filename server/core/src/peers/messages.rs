@@ -445,6 +445,9 @@ protocol::messages! {
 
     /// An IQ request that a room forwards to a client. The reply is whether its session has accepted it.
     79 => Relayed { stanza: Stanza } -> Json<bool>, route: |m| Route::by(m.stanza.from()).without_author();
+
+    /// A room's entry in an account's conversation list may have changed. It needs `FeatureLevel::V0_6`.
+    80 => EntryChanged { account: BareJid, room: BareJid } -> ();
 }
 
 /// Encodes a message or a reply with postcard.

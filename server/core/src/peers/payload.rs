@@ -56,6 +56,14 @@ pub enum Order {
         subscriptions: Vec<(String, Option<String>)>,
         mutes: Vec<(String, bool)>,
     },
+    /// Like `Mute`, and also replaces the room's JSON. It needs `FeatureLevel::V0_6`.
+    Data {
+        fields: Vec<(String, String)>,
+        affiliations: Vec<(String, String)>,
+        subscriptions: Vec<(String, Option<String>)>,
+        mutes: Vec<(String, bool)>,
+        data: String,
+    },
 }
 
 /// A change to an account.

@@ -61,6 +61,13 @@ impl From<RoomOrder> for Order {
         match order {
             RoomOrder::Admit(account) => Order::Admit(account),
             RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) if change.data.is_some() => Order::Data {
+                fields: change.fields,
+                affiliations: change.affiliations,
+                subscriptions: change.subscriptions,
+                mutes: change.mutes,
+                data: change.data.unwrap_or_default(),
+            },
             RoomOrder::Set(change) if !change.mutes.is_empty() => Order::Mute {
                 fields: change.fields,
                 affiliations: change.affiliations,
@@ -102,7 +109,7 @@ impl From<Order> for RoomOrder {
                 fields,
                 affiliations,
                 subscriptions,
-                mutes: Vec::new(),
+                ..RoomChange::default()
             }),
             Order::Mute {
                 fields,
@@ -114,6 +121,20 @@ impl From<Order> for RoomOrder {
                 affiliations,
                 subscriptions,
                 mutes,
+                data: None,
+            }),
+            Order::Data {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
+                data,
+            } => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+                subscriptions,
+                mutes,
+                data: Some(data),
             }),
         }
     }
@@ -130,6 +151,8 @@ pub struct RoomChange {
     pub subscriptions: Vec<(String, Option<String>)>,
     /// Accounts to mute (`true`) or unmute.
     pub mutes: Vec<(String, bool)>,
+    /// The JSON that replaces the room's. An empty text removes it.
+    pub data: Option<String>,
 }
 
 /// A room that a user may include in an invitation link.

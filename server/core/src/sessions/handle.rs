@@ -78,6 +78,7 @@ pub struct SessionHandle {
     priority: AtomicI16,
     carbons: AtomicBool,
     own_carbons: AtomicBool,
+    follows_groups: AtomicBool,
     wants_roster_pushes: AtomicBool,
     wants_block_list_pushes: AtomicBool,
     may_block: AtomicBool,
@@ -149,6 +150,7 @@ impl SessionHandle {
             priority: AtomicI16::new(UNAVAILABLE),
             carbons: AtomicBool::new(false),
             own_carbons: AtomicBool::new(false),
+            follows_groups: AtomicBool::new(false),
             wants_roster_pushes: AtomicBool::new(false),
             wants_block_list_pushes: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
@@ -337,6 +339,16 @@ impl SessionHandle {
     /// This is not saved with the session. A client without the copy finds the stanza-id in the archive.
     pub fn set_own_carbons(&self, wanted: bool) {
         self.own_carbons.store(wanted, Ordering::Release);
+    }
+
+    /// Whether the client has requested the conversation list with all groups, and so gets reports about its changes.
+    pub fn follows_groups(&self) -> bool {
+        self.follows_groups.load(Ordering::Acquire)
+    }
+
+    /// This is not saved with the session. Each request for that list sets it again.
+    pub fn set_follows_groups(&self) {
+        self.follows_groups.store(true, Ordering::Release);
     }
 
     /// Enables or disables carbons (XEP-0280 §4, §5).

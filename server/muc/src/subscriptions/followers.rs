@@ -232,7 +232,7 @@ impl Task {
             original: Some((message.clone(), room.real_sender(message))),
             ..Publication::new(node, room.event(node, message))
         };
-        if frame.position.is_some()
+        if node == Node::Messages
             && let Some(named) = room.with_sender(message)
         {
             publication.with_jid = room.event(node, &named);

@@ -12,6 +12,7 @@
 
 use std::sync::Arc;
 
+use eider_core::conversations;
 use eider_core::peers::{Handle, Receipt, Source, messages};
 use eider_core::sessions::mailbox::Gap;
 use eider_core::sessions::step::Step;
@@ -27,6 +28,14 @@ impl Handle<Dispatcher> for messages::SubscriptionChanged {
             rooms.subscription_changed_locally(self).await;
             Some(())
         });
+    }
+}
+
+/// An account's sessions on this member are told to read a room's entry in their conversation list again.
+impl Handle<Dispatcher> for messages::EntryChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        conversations::report_room_locally(&home.parts.sessions, &self.room, &self.account);
+        receipt.done();
     }
 }
 

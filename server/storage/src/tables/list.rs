@@ -206,6 +206,7 @@ pub const TABLES: &[Table] = &[
             ("published", Text),
             // The same for assigned names that look alike, and empty for a name that its user chose.
             ("name_key", Text),
+            ("picture_url", Text),
         ],
     },
     // `changed` counts the changes of an account's shared groups, and `applied` is the last one that its roster and rooms

@@ -11,7 +11,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::Notify;
 
-use super::{Inbox, bad_request, unknown_anchor};
+use super::{Inbox, bad_request, groups, unknown_anchor};
 use crate::{Answer, Request, storage_error};
 
 impl Inbox {
@@ -35,7 +35,7 @@ impl Inbox {
         // therefore records the stanza-id of `found.last`, the end of the archive that holds this conversation.
         if change.needs_messages() {
             let found = self.find(&request, &account, &chat).await?;
-            if change.read == Some(true) {
+            if change.read == Some(true) && found.has_message() {
                 self.publish_read(&account, &found).await?;
             }
             last_id = Some(self.conversations.ids.encode(found.owner, found.last.0));
@@ -71,7 +71,8 @@ impl Inbox {
     }
 
     /// Finds a conversation in the account's list, even if the user has deleted it. Computing the list reads archives, so it
-    /// counts towards the account's limit on concurrent archive queries.
+    /// counts towards the account's limit on concurrent archive queries. A room without an archive is not found, because no
+    /// message would end its marks.
     async fn find(
         &self,
         request: &Request,
@@ -81,14 +82,18 @@ impl Inbox {
         let at_once = request.config.archive.queries_per_account;
         let limiter = self.archives.limiter(account.id, at_once);
         let _turn = limiter.acquire().await;
-        let listed =
-            self.conversations
-                .list_with_deleted(&request.config, account, account.states());
-        let listed = listed.await.map_err(|error| storage_error(&error))?;
+        let service = &self.conversations;
+        let listing = if groups::is_requested(&request.payload) {
+            service.list_with_groups(&request.config, account, account.states())
+        } else {
+            service.list_with_deleted(&request.config, account, account.states())
+        };
+        let listed = listing.await.map_err(|error| storage_error(&error))?;
         let found = listed
             .items
             .into_iter()
-            .find(|one| one.with == chat.as_str());
+            .find(|one| one.with == chat.as_str())
+            .filter(|one| one.group.as_ref().is_none_or(|group| group.has_archive));
         let text = format!("the conversation list has no entry for {chat}");
         // The error is `item-not-found`, unless the list is incomplete. Then it is a temporary error, because the entry may
         // exist.

@@ -15,7 +15,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
 
-use super::{Inbox, PAGE_MAX, bad_request, details};
+use super::{Inbox, PAGE_MAX, bad_request, details, groups};
 use crate::{Answer, Request, storage_error};
 
 /// Hashes have 48 bits, so that JavaScript can add them exactly.
@@ -67,7 +67,7 @@ impl Bucket<'_> {
 }
 
 impl Inbox {
-    /// `details` is the entry's element with its name and state.
+    /// `details` has the entry's elements with its label, state and group.
     pub(super) fn version(&self, conversation: &Conversation, details: &str) -> Version {
         // The positions themselves could be guessed from a hash, and would reveal the size of a room's hidden history.
         let ids = &self.conversations.ids;
@@ -105,17 +105,15 @@ impl Inbox {
         let at_once = request.config.archive.queries_per_account;
         let limiter = self.archives.limiter(account.id, at_once);
         let _turn = limiter.acquire().await;
-        let list = self
-            .conversations
-            .list(&request.config, &account, account.states());
-        let listed = list.await.map_err(|error| storage_error(&error))?;
+        let has_all_groups = groups::is_requested(&request.payload);
+        let listed = self.list(&request, &account, has_all_groups).await?;
         let versions = self.versions(&account, &listed.items).await?;
         for (conversation, version) in listed.items.iter().zip(versions) {
             let bucket = buckets.entry(version.bucket).or_default();
             bucket.entries.push((conversation.with.as_str(), version));
         }
 
-        let result = differences(&buckets, start);
+        let result = groups::confirm(differences(&buckets, start), has_all_groups);
         let complete = listed.is_incomplete.then_some("false");
         Ok(Some(result.with_attr_opt("complete", complete)))
     }
@@ -131,8 +129,8 @@ impl Inbox {
             let names = names::visible(&self.conversations.accounts, account, &addresses).await;
             let names = names.map_err(|error| storage_error(&error))?;
             for conversation in page {
-                let name = names.get(&conversation.with).map(String::as_str);
-                versions.push(self.version(conversation, &details(conversation, name)));
+                let label = names.get(&conversation.with);
+                versions.push(self.version(conversation, &details(conversation, label)));
             }
         }
         Ok(versions)

@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::Export;
 use super::output::Output;
+use crate::operations::data;
 use crate::operations::quotas::is_valid_reference;
 
 const TRUST: &str = "trust";
@@ -29,6 +30,7 @@ const PROFILE: &str = "profile";
 const QUOTAS: &str = "quotas";
 const CREDIT: &str = "credit";
 const HATS: &str = "hats";
+const DATA: &str = "data";
 
 pub const OF_ACCOUNT: &[&str] = &[
     TRUST,
@@ -40,7 +42,7 @@ pub const OF_ACCOUNT: &[&str] = &[
     QUOTAS,
     CREDIT,
 ];
-pub const OF_ROOM: &[&str] = &[HATS];
+pub const OF_ROOM: &[&str] = &[HATS, DATA];
 
 const INVALID: Error = Error::Impossible("the setting's value is invalid");
 
@@ -94,6 +96,10 @@ pub async fn get(
             .filter(|(_, hats)| !hats.is_empty())
             .collect();
         return Ok(encode((config.hats, worn)));
+    }
+    if name == DATA {
+        let (_, config, _) = room(storage, owner).await?;
+        return Ok(Some(config.data).filter(|data| !data.is_empty()));
     }
     if name == PROFILE {
         // Photos come only from sources, which supply them again.
@@ -155,6 +161,7 @@ pub async fn put(
         QUOTAS => return put_quotas(storage, id, decode(text)?).await,
         CREDIT => return put_credit(storage, id, decode(text)?).await,
         HATS => return put_hats(storage, owner.as_str(), id, text).await,
+        DATA => return put_data(storage, owner.as_str(), id, text).await,
         _ => return Err(INVALID),
     };
     for update in &updates {
@@ -227,6 +234,23 @@ async fn room(
     };
     let config = serde_json::from_slice(&room.settings.config).unwrap_or_default();
     Ok((room.settings, config, affiliations))
+}
+
+/// Stores the JSON that a backend has set for a room.
+async fn put_data(
+    storage: &dyn Storage,
+    jid: &str,
+    id: AccountId,
+    text: Option<&str>,
+) -> Result<(), Error> {
+    let (before, mut config, _) = room(storage, jid).await?;
+    let object: std::collections::BTreeMap<String, serde_json::Value> = decode(text)?;
+    config.data = data::of_room(&object).map_err(|_| INVALID)?;
+    let settings = RoomSettings {
+        subject: before.subject,
+        ..config.stored(None)
+    };
+    storage.room_change(id, Some(&settings), &[], &[]).await
 }
 
 /// Stores a room's hats (XEP-0317), and who wears which. `text` is a JSON pair: the room's hats, and a list of JIDs with theirs.

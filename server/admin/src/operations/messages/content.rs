@@ -7,9 +7,12 @@ use eider_xmpp::stanza::Stanza;
 
 use super::MessageSend;
 use crate::acting;
+use crate::operations::data;
 use crate::protocol::{Failure, FailureKind};
 
 const ID_BYTES_MAX: usize = 256;
+/// The longest name or media type of a file.
+const DETAIL_CHARACTERS_MAX: usize = 255;
 
 fn invalid(what: String) -> Failure {
     Failure::new(FailureKind::Usage, what)
@@ -43,6 +46,46 @@ fn is_reserved(child: &Element) -> bool {
 }
 
 impl MessageSend {
+    pub(super) fn describes_attachment(&self) -> bool {
+        self.attachment_name.is_some()
+            || self.attachment_type.is_some()
+            || self.attachment_size.is_some()
+    }
+
+    /// XEP-0385: the details of the attached file, if there are any. With XEP-0447, Dino 0.5 would ignore the file's link.
+    fn attachment_details(&self) -> Result<Option<Element>, Failure> {
+        if !self.describes_attachment() {
+            return Ok(None);
+        }
+        let Some(url) = &self.attachment else {
+            let what = "attachment_name, attachment_type and attachment_size need an attachment";
+            return Err(invalid(what.to_owned()));
+        };
+
+        let size = self.attachment_size.map(|bytes| bytes.to_string());
+        let mut file = Element::new("file", ns::JINGLE_FILE);
+        for (name, value) in [
+            ("name", &self.attachment_name),
+            ("media-type", &self.attachment_type),
+            ("size", &size),
+        ] {
+            let Some(value) = value else { continue };
+            if value.chars().count() > DETAIL_CHARACTERS_MAX {
+                return Err(invalid(format!(
+                    "the name or type of an attachment can have at most {DETAIL_CHARACTERS_MAX} characters"
+                )));
+            }
+            file.push(Element::new(name, ns::JINGLE_FILE).with_text(value));
+        }
+
+        let reference = || Element::new("reference", ns::REFERENCE).with_attr("type", "data");
+        let source = reference().with_attr("uri", url.as_str());
+        let sharing = Element::new("media-sharing", ns::MEDIA_SHARING)
+            .with_child(file)
+            .with_child(Element::new("sources", ns::MEDIA_SHARING).with_child(source));
+        Ok(Some(reference().with_child(sharing)))
+    }
+
     pub(super) fn content(&self) -> Result<Vec<Element>, Failure> {
         let mut ids = [&self.id, &self.replace, &self.retract]
             .into_iter()
@@ -72,6 +115,10 @@ impl MessageSend {
             content.push(
                 Element::new("x", ns::OOB).with_child(Element::new("url", ns::OOB).with_text(url)),
             );
+        }
+        content.extend(self.attachment_details()?);
+        if let Some(object) = &self.data {
+            content.push(Element::new("json", ns::JSON).with_text(data::to_text(object)));
         }
         if let Some(id) = &self.retract {
             content.push(Element::new("retract", ns::RETRACTION).with_attr("id", id.as_str()));
