@@ -1001,6 +1001,24 @@ describe("the API", { concurrency: 3 }, () => {
     await assert.rejects(bert.chat.people.invitationLink({ group }), { code: "forbidden" });
   });
 
+  test("one link admits several people, who can have an account already", async (t) => {
+    const [anna, bert] = await people(t, server, "anna", "bert");
+    const { invitationLimits, invitationLink } = anna.chat.people;
+    const group = await anna.chat.groups.create({ name: "Class" });
+    assert.deepEqual(await invitationLimits(), { people: 20, hours: 168 });
+    for (const options of [{ people: 2 }, { group, people: 0 }, { group, hours: 1.5 }])
+      await assert.rejects(invitationLink(options), { code: "invalid" });
+    await assert.rejects(invitationLink({ group, people: 21 }), { code: "resource-constraint" });
+    const link = await invitationLink({ group, people: 3, hours: 1 });
+    assert.equal((await invitationLimits()).people, 17);
+
+    await assert.rejects(bert.chat.people.acceptInvitation(link), { code: "invalid" });
+    const uri = `xmpp:${anna.address}?roster;preauth=${link.split("/").at(-1)};ibr=y`;
+    assert.equal(await bert.chat.people.acceptInvitation(uri), anna.address);
+    await equals(() => bert.chat.groups.invitations.get().map((one) => one.group), [group]);
+    await equals(() => anna.chat.people.contacts.get().map((one) => one.address), [bert.address]);
+  });
+
   test("a phone's token gets notifications until the logout", async (t) => {
     const notifications = [];
     const service = createServer(async (request, response) => {

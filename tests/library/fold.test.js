@@ -58,6 +58,15 @@ test("copies are shown once, but a contact cannot hide a message by reusing its 
   ]);
 });
 
+test("only the user's server can say that her invitation was accepted", () => {
+  const content = `${body("notice")}<accepted xmlns='urn:eider:invitation:0'/>`;
+  const isNotice = (from) =>
+    folded(message(`type='chat' from='${from}' to='${account}'`, 1, content))[0].acceptsInvitation;
+  assert.equal(isNotice("bert@example.org"), true);
+  assert.equal(isNotice("bert@example.org/phone"), undefined);
+  assert.equal(isNotice("eve@far.example"), undefined);
+});
+
 test("a reference, a reply and the nickname as a word mention the user", () => {
   const isMention = (content, nickname = "Anna") =>
     mentionsUser(folded(occupant("Bert", "b", 1, content))[0], account, {

@@ -368,6 +368,8 @@ export interface Message {
     retracted?: { by: 'sender' | 'moderator'; reason?: string };
     /** The group to which this message invites. Its text can be empty. */
     invitesTo?: string;
+    /** Whether it is the server's notice that the sender has created her account with the user's link. Its text is English. */
+    acceptsInvitation?: boolean;
     /** Content that the library cannot show. */
     unsupported?: 'encrypted' | 'call';
     /** Only with the option `encryption`, for a message that was sent encrypted. */
@@ -432,8 +434,29 @@ export interface People {
     setPresence(presence: 'online' | 'away' | 'busy'): void;
     /** Whether the host lets the user create invitation links. */
     mayInvite(): Promise<boolean>;
-    /** Creates a link for one new account, which also becomes a member of `group`. */
-    invitationLink(options?: { group?: string }): Promise<string>;
+    /** Creates a link with which people create an account. They become contacts of the user, and members of `group`. */
+    invitationLink(options?: InvitationOptions): Promise<string>;
+    invitationLimits(): Promise<InvitationLimits>;
+    /**
+     * Uses somebody's invitation with this account, and returns the inviter's address. It takes the link's `xmpp:` URI. The
+     * link's group then arrives in `groups.invitations`. With an unusable link, the inviter gets an ordinary contact request.
+     */
+    acceptInvitation(uri: string): Promise<string>;
+}
+
+/** `people` and `hours` need a group, and Eider 0.6 or newer. */
+export interface InvitationOptions {
+    group?: string;
+    /** How many people the link admits. The default is 1. Each counts against the user's limit. */
+    people?: number;
+    /** How long the link is valid. The default is the longest time that the server allows. */
+    hours?: number;
+}
+
+/** The largest values for the user's next link. An older server has no `hours`. */
+export interface InvitationLimits {
+    people: number;
+    hours?: number;
 }
 
 export type Role = 'owner' | 'admin' | 'member' | 'none' | 'banned';

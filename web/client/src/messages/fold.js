@@ -398,6 +398,7 @@ function toMessage(item, index) {
         invitesTo,
         unsupported,
         ...(encryption && { encryption }),
+        ...(content?.acceptsInvitation && { acceptsInvitation: true }),
         retracted,
         error,
         ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,

@@ -1,6 +1,6 @@
 // Reads a message stanza into a record: plain data, from which `fold` computes the timeline.
 
-import { bare, resourceOf } from '../protocol/address.js';
+import { bare, domainOf, resourceOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { toPlain } from '../protocol/xml.js';
 import { errorOf, reasonOf } from '../errors.js';
@@ -17,8 +17,8 @@ import { readMentions } from './mentions.js';
  * @property {string} [captionOf] The origin-id of a message with a file.
  * @property {import('./files.js').Sources} [sources] It is shown by itself only if their announcement is not loaded.
  *
- * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'unsupported' | 'encryption' | 'isForwarded' | 'isUnstyled'>
- *     & import('./files.js').Files & Links} Content
+ * @typedef {Pick<Message, 'text' | 'elements' | 'invitesTo' | 'acceptsInvitation' | 'unsupported' | 'encryption'
+ *     | 'isForwarded' | 'isUnstyled'> & import('./files.js').Files & Links} Content
  *
  * @typedef {{kind: 'message', content: Content, target?: string}
  *     | {kind: 'tombstone', retracted: Message['retracted'], retraction?: string}
@@ -193,6 +193,13 @@ function readEvent(stanza) {
     return type && isFromGroup ? { type, address: jid } : undefined;
 }
 
+/** Only the user's own server can send from a bare address of her host. @param {Element} stanza */
+function isAcceptance(stanza) {
+    const { from = '', to = '' } = stanza.attrs;
+    const isFromServer = !resourceOf(from) && domainOf(from) === domainOf(to);
+    return isFromServer && Boolean(stanza.getChild('accepted', ns.EIDER_INVITATION));
+}
+
 /** @param {Element} stanza @returns {Content | undefined} */
 function readContent(stanza) {
     const body = stanza.getChildText('body') ?? '';
@@ -210,6 +217,8 @@ function readContent(stanza) {
     if (isCall) return { text: '', elements: [], unsupported: 'call' };
     const { jid, reason = '' } = stanza.getChild('x', ns.DIRECT_INVITATION)?.attrs ?? {};
     if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
+
+    if (isAcceptance(stanza)) return { text: body, elements: [], acceptsInvitation: true };
 
     const elements = stanza
         .getChildElements()

@@ -4,7 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { normalise } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 import { Finder } from './finder.js';
-import { invitationLink, mayInvite } from './invitations.js';
+import { invitationLimits, invitationLink, mayInvite, readInvitationUri } from './invitations.js';
 
 /** @import { Parts } from '../chat.js' */
 
@@ -73,20 +73,30 @@ export function peopleActions(parts) {
             session.sendPresence();
         },
         mayInvite: () => mayInvite(session),
-        invitationLink: async ({ group } = {}) =>
-            invitationLink(session, group && normalise(group)),
+        invitationLimits: () => invitationLimits(session),
+        invitationLink: (options = {}) => invitationLink(session, options),
+        async acceptInvitation(uri) {
+            const { inviter, token } = readInvitationUri(uri);
+            await add(parts, inviter, undefined, xml('preauth', { xmlns: ns.PREAUTH, token }));
+            return inviter;
+        },
     };
 }
 
-/** @param {Parts} parts @param {string} jid @param {string} [name] */
-async function add({ session, contacts }, jid, name) {
+/**
+ * @param {Parts} parts
+ * @param {string} jid
+ * @param {string} [name]
+ * @param {import('../../vendor/xmpp.js').Child} [preauth] The token of an invitation.
+ */
+async function add({ session, contacts }, jid, name, preauth) {
     const connection = await session.connected();
     const known = contacts.items.get(jid);
     const item = xml('item', { jid, name: name ?? known?.attrs.name }, known?.getChildren('group'));
     await connection.request('set', xml('query', { xmlns: ns.ROSTER }, item));
     // Without a request from the other side, "subscribed" approves it in advance (RFC 6121 §3.4).
-    for (const type of ['subscribed', 'subscribe'])
-        connection.send(xml('presence', { to: jid, type }));
+    connection.send(xml('presence', { to: jid, type: 'subscribed' }));
+    connection.send(xml('presence', { to: jid, type: 'subscribe' }, preauth));
     await connection.acknowledged();
 }
 
