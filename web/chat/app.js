@@ -7,6 +7,7 @@ import { Sidebar } from './list/sidebar.js';
 import { useNotifications, useUnreadBadge } from './notifications/page.js';
 import { subscribeToPush } from './notifications/push.js';
 import { loadInvitationRight } from './people/invitation.js';
+import { handleArrival } from './state/arrival.js';
 import { useEvent, useLive } from './state/live.js';
 import { refreshProfile } from './state/profiles.js';
 import { route } from './state/route.js';
@@ -42,6 +43,7 @@ function Messenger() {
     const { address, around } = useLive(route);
     useLive(client().conversations);
     useLayoutEffect(() => client().people.onProfile(refreshProfile), []);
+    useLayoutEffect(() => void handleArrival(), []);
     useRedrawAtMidnight();
     useNotifications();
     useUnreadBadge();

@@ -2,6 +2,7 @@
 
 import { acceptHandedOverLogin, fetchHandedOverLogin, resumeLogin } from './account/login.js';
 import { App } from './app.js';
+import { acceptShares } from './state/arrival.js';
 import { startRouting } from './state/route.js';
 import { settingsLoaded } from './state/settings.js';
 import { loadLanguage } from './texts/texts.js';
@@ -13,6 +14,7 @@ if (!window.HTMLDialogElement) throw new Error('This browser is too old.');
 
 const handedOver = fetchHandedOverLogin();
 startRouting();
+acceptShares();
 fitAboveKeyboard();
 resumeLogin();
 

@@ -69,11 +69,14 @@ await step("the first account invites a second", async () => {
   await anna.press("Invite someone");
   bert = await signUp(await createLink(anna), "Bert");
 });
-await step("they chat, and he may not invite", async () => {
-  await bert.open("Anna", "People");
+await step("he lands in her chat, she is told, and he may not invite", async () => {
+  await bert.sees("h2 button", "Anna");
+  await anna.sees(CHATS, "Bert", "Accepted your invitation");
   await bert.say("Hello");
-  await shows(anna.page, "title", "(1)");
+  await shows(anna.page, "title", "(2)");
   await anna.open("Bert");
+  await anna.reads("Accepted your invitation");
+  await anna.inspect("quickstart-accepted");
   await anna.say("Welcome");
   await bert.reads("Welcome");
   await bert.press("Menu");
@@ -107,6 +110,36 @@ await step(
     await carla.open("家人");
     await carla.press("Chat options", "Leave group", "Leave group");
     await carla.lacks(CHATS, "Me too");
+  },
+);
+await step(
+  "one link with a QR code admits a new and an existing account, and nobody else",
+  async () => {
+    await anna.press("Menu", "Invite someone");
+    const dora = await signUp(await createLink(anna), "Dora");
+
+    await anna.open("家人");
+    await anna.press("Chat options", "Group info", "Invite someone new by link");
+    await anna.fill("Number of people (up to 17)", "2");
+    await anna.fill("Valid for", "1 day");
+    await anna.inspect("quickstart-group-link");
+    await anna.press("Create link");
+    await anna.page.waitForFunction(() => document.querySelector(".qr-code")?.naturalWidth > 0);
+    const link = await (await anna.sees("p", "/invite/")).evaluate((one) => one.textContent);
+    await anna.inspect("quickstart-qr-code");
+    await anna.press("Close", "Close");
+
+    await dora.page.goto(link);
+    await follow(dora.page, "a[href*='#invitation=']");
+    await dora.sees("form", "anna@localhost", "you will join the group");
+    await dora.inspect("quickstart-accept");
+    await dora.press("Accept");
+    await dora.sees("h2 button", "家人");
+    await dora.say("Dora is here");
+    await (await signUp(link, "Emil")).say("Emil is here");
+    await bert.reads("Dora is here");
+    await bert.reads("Emil is here");
+    assert.equal((await dora.page.goto(link)).status(), 404);
   },
 );
 await step("her right to invite ends when the host gets an administrator", async () => {

@@ -1,6 +1,6 @@
 // Two windows of /chat share photos, a voice message, and files that would steal the login, and run a group.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { ORIGIN, TIMEOUT_MS, checkWindows, env, finish, step } from "./browser.js";
 import { CHATS, MESSAGES, items, login } from "./chat.js";
 
@@ -84,6 +84,23 @@ const download = (image) =>
     const { width, height } = await createImageBitmap(file);
     return { size: [width, height], content: await file.text() };
   });
+
+/** A JPEG of 2400 by 1800 pixels, with `EXIF`. */
+async function cameraPhoto(page) {
+  const draw = () =>
+    Object.assign(document.createElement("canvas"), { width: 2400, height: 1800 }).toDataURL(
+      "image/jpeg",
+    );
+  const plain = Buffer.from((await page.evaluate(draw)).split(",")[1], "base64");
+  return Buffer.concat([plain.subarray(0, 2), Buffer.from(EXIF, "hex"), plain.subarray(2)]);
+}
+
+/** A box of an MP4 file. */
+function box(type, ...parts) {
+  const whole = Buffer.concat(["size", type, ...parts].map((part) => Buffer.from(part)));
+  whole.writeUInt32BE(whole.length);
+  return whole;
+}
 
 let romeo;
 let juliet;
@@ -216,16 +233,7 @@ for (const [name, content] of Object.entries(THIEVES)) {
 await step(
   "a chosen photo waits while he creates a group, and arrives upright, smaller and without its location",
   async () => {
-    const draw = () =>
-      Object.assign(document.createElement("canvas"), { width: 2400, height: 1800 }).toDataURL(
-        "image/jpeg",
-      );
-    const plain = Buffer.from((await romeo.page.evaluate(draw)).split(",")[1], "base64");
-    const photo = Buffer.concat([
-      plain.subarray(0, 2),
-      Buffer.from(EXIF, "hex"),
-      plain.subarray(2),
-    ]);
+    const photo = await cameraPhoto(romeo.page);
     await romeo.chooseFile("Attach a photo or file", save("exile.jpg", photo));
     await romeo.press("New chat", "New group");
     await romeo.fill("Name of the group", "Feast");
@@ -396,6 +404,98 @@ await step("the browser's word that it is offline counts until the server answer
   });
   assert.match(shown, /No connection/);
   await romeo.lacks("[role=status]", "No connection");
+});
+await step("a video loses its location, and a RAW photo gets a warning", async () => {
+  await juliet.open("Romeo");
+  const track = box("trak", box("mdia", box("hdlr", Buffer.alloc(8), "vide")));
+  const movie = box("moov", box("mvhd"), track, box("udta", "Mantua"));
+  const video = Buffer.concat([box("ftyp", "qt  "), box("mdat", "frames"), movie]);
+  await romeo.chooseFile("Attach a photo or file", save("clip.mov", video));
+  await romeo.control("Send the original files");
+  await romeo.press("Send");
+  // It has no real frames, so the page offers it as a download.
+  const link = await juliet.sees("a[href$='clip.mov']");
+  const copy = await link.evaluate(async ({ href }) => (await fetch(href)).text());
+  assert(copy.includes("frames") && !copy.includes("Mantua"), copy);
+
+  await romeo.chooseFile("Attach a photo or file", save("raw.dng", Buffer.from(EXIF, "hex")));
+  await romeo.sees(".composer [role=alert]", "raw.dng", "where it was taken");
+  await romeo.inspect("sharing-location");
+  await romeo.press("Remove");
+  await romeo.lacks(".composer [role=alert]");
+});
+await step("an empty file and a dropped folder are refused with the reason", async () => {
+  await romeo.chooseFile("Attach a photo or file", save("nothing.txt", ""));
+  await romeo.sees(".composer [role=alert]", "nothing.txt", "is empty");
+
+  mkdirSync(`${env.HOME}/Letters`);
+  const devtools = await romeo.page.createCDPSession();
+  const data = { items: [], files: [`${env.HOME}/Letters`], dragOperationsMask: 1 };
+  for (const type of ["dragEnter", "dragOver", "drop"])
+    await devtools.send("Input.dispatchDragEvent", { type, x: 900, y: 400, data });
+  await romeo.sees(".composer [role=alert]", "Letters", "is a folder");
+  await romeo.lacks(items("Attachments"));
+});
+await step(
+  "with a canvas that lies, a photo arrives whole, upright and without its location",
+  async () => {
+    const photo = save("honest.jpg", await cameraPhoto(romeo.page));
+    // As Firefox does with privacy.resistFingerprinting. The next step loads the page again.
+    await romeo.page.evaluate(() => {
+      const { toBlob } = HTMLCanvasElement.prototype;
+      HTMLCanvasElement.prototype.toBlob = function (...options) {
+        const context = Object.assign(this.getContext("2d"), { fillStyle: "orange" });
+        context.fillRect(0, 0, this.width, this.height);
+        toBlob.apply(this, options);
+      };
+    });
+    await romeo.chooseFile("Attach a photo or file", photo);
+    await romeo.control("Send the original files");
+    await romeo.press("Send");
+    const { size, content } = await download(await juliet.sees("img[src$='honest.jpg']"));
+    assert.deepEqual(size, [1800, 2400]);
+    assert(!content.includes("Mantua"));
+
+    await romeo.press("Your profile");
+    await romeo.chooseFile("Change photo", picture);
+    await romeo.sees("[role=status]", "privacy settings");
+    await romeo.press("Close");
+  },
+);
+await step("another app's share waits in the chat that he chooses", async () => {
+  /** Submits the form that the manifest describes, as the system does. */
+  async function share() {
+    const submit = async () => {
+      const { action, method, enctype, params } = (await (await fetch("manifest.json")).json())
+        .share_target;
+      const form = Object.assign(document.createElement("form"), { action, method, enctype });
+      const transfer = new DataTransfer();
+      transfer.items.add(new File(["Two households"], "prologue.txt"));
+      const file = { type: "file", name: params.files[0].name, files: transfer.files };
+      for (const field of [file, { name: params.text, value: "Read this" }])
+        form.append(Object.assign(document.createElement("input"), field));
+      document.body.append(form);
+      form.submit();
+    };
+    await Promise.all([romeo.page.waitForNavigation(), romeo.page.evaluate(submit)]);
+  }
+
+  // The page is not installed, so the first share finds no service worker.
+  await share();
+  await romeo.sees("[role=status]", "share it again");
+  await romeo.page.waitForFunction(async () => {
+    const registration = await navigator.serviceWorker.getRegistration("share");
+    return registration?.active?.scriptURL.endsWith("share-worker.js");
+  });
+  await share();
+  await romeo.sees(".shared", "prologue.txt", "Read this");
+  await romeo.inspect("sharing-received");
+  await romeo.press(env.EIDER_JULIET);
+  await romeo.sees(items("Attachments"), "prologue.txt");
+  await romeo.press("Send");
+  await juliet.reads("Read this");
+  await juliet.sees("a[href$='prologue.txt']");
+  assert.equal(await romeo.page.evaluate(() => caches.has("share")), false);
 });
 await step("she blocks him, and deletes the chat", async () => {
   await romeo.press("New chat", env.EIDER_JULIET);

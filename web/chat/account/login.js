@@ -4,7 +4,7 @@ import { ChatError, createChat, indexedDbStore, memoryStore } from '../../client
 import { forgetEncryption, startEncryption } from '../encryption/state.js';
 import { unsubscribeFromPush } from '../notifications/push.js';
 import { liveValue } from '../state/live.js';
-import { closeChat, openJoinedGroup } from '../state/route.js';
+import { closeChat, openChat, openJoinedGroup } from '../state/route.js';
 import { client, session } from '../state/session.js';
 import { SOCKET_URL } from '../state/settings.js';
 import { forgetEmoji } from '../ui/emoji.js';
@@ -15,7 +15,7 @@ import { DATABASE, forgetLogins } from './stored.js';
 
 /** @import { Chat, Options, Status } from '../../client/api.js' */
 
-/** @typedef {{jid: string, password: string, room: string | null}} HandedOverLogin */
+/** @typedef {{jid: string, password: string, room: string | null, chat?: string | null}} HandedOverLogin */
 
 const ACCOUNT = 'eiderAccount';
 const UNTRUSTED = 'eiderUntrusted';
@@ -109,11 +109,12 @@ export async function fetchHandedOverLogin() {
 }
 
 /** @param {HandedOverLogin} login */
-export async function acceptHandedOverLogin({ jid, password, room }) {
+export async function acceptHandedOverLogin({ jid, password, room, chat }) {
     await session.get()?.chat.close();
     await leaveOtherAccount(jid);
     enter(connect({ address: jid, password }, wantsTrust()), wantsTrust());
     if (room) attempt(joinWhenOnline(client(), room).then(() => openJoinedGroup(room)));
+    else if (chat) openChat(chat);
 }
 
 /** The first connection can take longer than a request waits, and can break. @param {Chat} chat @param {string} room */

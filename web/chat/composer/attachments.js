@@ -3,22 +3,26 @@
 import { mediaOf } from '../messages/media.js';
 import { liveValue } from '../state/live.js';
 import { client, perAddress } from '../state/session.js';
+import { ExplainedError } from '../texts/errors.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
+import { mayContainPhotos, statesLocation } from './location.js';
 import { hasMetadata, isPhoto, preparePhoto } from './photos.js';
+import { videoWithoutMetadata } from './videos.js';
 
 /** @import { FileInfo } from '../../client/api.js' */
 
 /**
  * @typedef {FileInfo & {blob: Blob}} LocalFile
- * @typedef {LocalFile & {original?: LocalFile}} Chosen A photo has an `original` if it was drawn again.
- * @typedef {{files: Chosen[], preparations: number, wantsOriginals: boolean, warnings: string[]}} Tray
+ * @typedef {LocalFile & {original?: LocalFile, warning?: 'locationKept' | 'locationInside'}} Chosen It has an `original` if it
+ *     was changed, and the key of a `warning` if it may still reveal a location.
+ * @typedef {{files: Chosen[], preparations: number, wantsOriginals: boolean, refusals: string[]}} Tray
  */
 
 const VIDEO_TIMEOUT_MS = 3000;
 
 export const trayOf = perAddress(() =>
     liveValue(
-        /** @type {Tray} */ ({ files: [], preparations: 0, wantsOriginals: false, warnings: [] }),
+        /** @type {Tray} */ ({ files: [], preparations: 0, wantsOriginals: false, refusals: [] }),
     ),
 );
 
@@ -32,11 +36,14 @@ export function changeTray(address, change) {
 export const addToTray = (address, file) =>
     changeTray(address, ({ files }) => ({ files: [...files, file] }));
 
-/** Empties the tray, and returns the files in the form that the user has chosen. @param {string} address */
+/** Empties the tray, and returns the files in the form that the user has chosen. @param {string} address @returns {Chosen[]} */
 export function takeFiles(address) {
     const { files, wantsOriginals } = trayOf(address).get();
-    changeTray(address, () => ({ files: [], wantsOriginals: false, warnings: [] }));
-    return files.map((file) => (wantsOriginals && file.original) || file);
+    changeTray(address, () => ({ files: [], wantsOriginals: false, refusals: [] }));
+    // A file that the outbox refuses comes back to the tray.
+    return files.map((file) =>
+        wantsOriginals && file.original ? { ...file.original, warning: 'locationKept' } : file,
+    );
 }
 
 /** Both are 0 if the browser cannot play it. @param {File} file */
@@ -53,32 +60,63 @@ async function videoDimensions(file) {
     return { width: video.videoWidth, height: video.videoHeight };
 }
 
-/** @param {File} file @param {(text: string) => void} warn @returns {Promise<Chosen>} */
-async function prepare(file, warn) {
-    const unchanged = { name: file.name, blob: file };
-    if (mediaOf(file)?.kind === 'video') return { ...unchanged, ...(await videoDimensions(file)) };
-    if (!isPhoto(file)) return unchanged;
+/** @param {File} file @returns {Promise<Chosen>} */
+async function preparePicture(file) {
     try {
         return await preparePhoto(file);
     } catch {
-        if (await hasMetadata(file).catch(() => true))
-            warn(fill(texts.locationKept, { name: file.name }));
-        return unchanged;
+        const warning = (await hasMetadata(file)) ? 'locationKept' : undefined;
+        return { name: file.name, blob: file, warning };
     }
 }
 
-/** @param {string} address @param {File[]} added */
-export async function attach(address, added) {
+/** @param {File} file @returns {Promise<Chosen>} */
+async function prepareOther(file) {
+    const dimensions = mediaOf(file)?.kind === 'video' && (await videoDimensions(file));
+    const original = { name: file.name, blob: file, ...dimensions };
+    if (await mayContainPhotos(file)) return { ...original, warning: 'locationInside' };
+    try {
+        const blob = await videoWithoutMetadata(file);
+        return blob === file ? original : { ...original, blob, original };
+    } catch {
+        return { ...original, warning: 'locationKept' };
+    }
+}
+
+/** Fails with an explanation if the file cannot be sent. @param {File} file @returns {Promise<Chosen>} */
+async function prepare(file) {
     const limit = client().maxFileBytes() ?? Infinity;
-    const warn = (/** @type {string} */ text) =>
-        changeTray(address, ({ warnings }) => ({ warnings: [...warnings, text] }));
-    changeTray(address, ({ preparations }) => ({ preparations: preparations + 1, warnings: [] }));
+    /** @param {Blob} blob */
+    function checkSize({ size }) {
+        if (size > 0 && size <= limit) return;
+        const problem = size > 0 ? texts.fileTooLarge : texts.fileEmpty;
+        throw new ExplainedError(fill(problem, { name: file.name, size: sizeText(limit) }));
+    }
+
+    // Only a photo gets smaller.
+    if (!isPhoto(file)) checkSize(file);
+    const chosen = await (isPhoto(file) ? preparePicture(file) : prepareOther(file));
+    checkSize(chosen.blob);
+    if (!chosen.warning && (await statesLocation(chosen.blob))) chosen.warning = 'locationKept';
+    return chosen;
+}
+
+/** @param {string} address @param {File[]} added @param {string[]} [folders] The names of those that are directories. */
+export async function attach(address, added, folders = []) {
+    /** @param {string} text */
+    const refuse = (text) =>
+        changeTray(address, ({ refusals }) => ({ refusals: [...refusals, text] }));
+    changeTray(address, ({ preparations }) => ({ preparations: preparations + 1, refusals: [] }));
     // One at a time, because a decoded photo takes much memory.
     for (const file of added) {
-        const chosen = await prepare(file, warn);
-        if (chosen.blob.size > limit)
-            warn(fill(texts.fileTooLarge, { name: file.name, size: sizeText(limit) }));
-        else addToTray(address, chosen);
+        const { name } = file;
+        try {
+            if (folders.includes(name)) refuse(fill(texts.isFolder, { name }));
+            else addToTray(address, await prepare(file));
+        } catch (error) {
+            const isExplained = error instanceof ExplainedError;
+            refuse(isExplained ? error.message : fill(texts.fileUnreadable, { name }));
+        }
     }
     changeTray(address, ({ preparations }) => ({ preparations: preparations - 1 }));
 }

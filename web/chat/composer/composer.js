@@ -168,7 +168,7 @@ export function Composer(props) {
             <${FileTray} address=${address} />
             ${isRecording ? html`<${Recorder} ...${recorder} />` : editor}
         </div>
-        <${DropTarget} onFiles=${onFiles} />
+        <${DropTarget} address=${address} />
     `;
 }
 

@@ -3,15 +3,17 @@
 import { mediaOf } from '../messages/media.js';
 import { VoicePlayer } from '../messages/voice.js';
 import { useEvent, useLive, useObjectUrl } from '../state/live.js';
-import { texts } from '../texts/texts.js';
+import { fill, texts } from '../texts/texts.js';
 import { Icon, IconButton, Placeholder, Spinner } from '../ui/basics.js';
 import { html, useState } from '../vendor/preact.js';
-import { changeTray, trayOf } from './attachments.js';
+import { attach, changeTray, trayOf } from './attachments.js';
 
 /** @import { Chosen, Tray } from './attachments.js' */
 
-/** @param {{onFiles(files: File[]): void}} props */
-export function DropTarget({ onFiles }) {
+const NAMED_WARNINGS_MAX = 2;
+
+/** @param {{address: string}} props */
+export function DropTarget({ address }) {
     const [isDragging, setDragging] = useState(false);
 
     /** @param {Event} event @param {DataTransfer | null} transfer */
@@ -19,7 +21,10 @@ export function DropTarget({ onFiles }) {
         setDragging(false);
         if (!transfer?.files.length) return;
         event.preventDefault();
-        onFiles([...transfer.files]);
+        // A folder looks like any file in that list.
+        const entries = [...transfer.items].map((item) => item.webkitGetAsEntry());
+        const folders = entries.flatMap((entry) => (entry?.isDirectory ? entry.name : []));
+        attach(address, [...transfer.files], folders);
     }
 
     useEvent(window, 'paste', (event) => {
@@ -59,20 +64,32 @@ function Thumbnail({ file }) {
     `;
 }
 
+/** The warning cannot be closed while its file waits. @param {{files: Chosen[]}} props */
+function LocationWarning({ files }) {
+    const warnings = files.flatMap(({ name, warning }) =>
+        warning ? fill(texts[warning], { name }) : [],
+    );
+    const count = warnings.length;
+    const text =
+        count > NAMED_WARNINGS_MAX ? fill(texts.locationsKept, { count }) : warnings.join(' ');
+    return text && html`<div class="note warning" role="alert"><p>${text}</p></div>`;
+}
+
 /** @param {{address: string}} props */
 export function FileTray({ address }) {
-    const { files, preparations, wantsOriginals, warnings } = useLive(trayOf(address));
+    const { files, preparations, wantsOriginals, refusals } = useLive(trayOf(address));
     const change = (/** @type {Partial<Tray>} */ changes) => changeTray(address, () => changes);
     return html`
         ${
-            warnings.length > 0 &&
+            refusals.length > 0 &&
             html`
             <div class="note warning" role="alert">
-                <p>${warnings.join(' ')}</p>
-                <${IconButton} icon="X" label=${texts.close} onClick=${() => change({ warnings: [] })} />
+                <p>${refusals.join(' ')}</p>
+                <${IconButton} icon="X" label=${texts.close} onClick=${() => change({ refusals: [] })} />
             </div>
         `
         }
+        <${LocationWarning} files=${files} />
         ${
             files.length + preparations > 0 &&
             html`

@@ -1,12 +1,13 @@
 // Makes a photo fit for a screen, and removes its metadata, which can tell where it was taken.
 
 import { decodePicture, encodePicture, newCanvas } from '../ui/pictures.js';
+import { jpegWithoutMetadata } from './jpeg.js';
 
 /** @import { Chosen } from './attachments.js' */
 
 const PHOTO = /\.(avif|bmp|gif|hei[cf]|jfif|jpe?g|png|webp)$/i;
-/** How JPEG and HEIF, PNG, WebP and XMP name the camera's data. */
-const METADATA = /Exif|eXIf|EXIF|exif/;
+/** How JPEG and HEIF, PNG, WebP and XMP name the camera's data, and the names of the parts that PNG can compress. */
+const METADATA = /Exif|eXIf|EXIF|exif|adobe\.xmp|Raw profile|Photoshop 3\.0/;
 /** The headers of animated PNG and WebP. */
 const ANIMATION = /^.PNG[^]*acTL|^RIFF[^]*ANIM/;
 /** 2000 by 1500. A limit on the longer side would make a long screenshot unreadable. */
@@ -76,5 +77,11 @@ export async function preparePhoto(file) {
     if (isAnimated && header.startsWith('RIFF'))
         return { ...original, blob: await animatedWebpWithoutMetadata(file) };
     if ((isAnimated || isSmall) && isShownEverywhere && !(await hasMetadata(file))) return original;
-    return { ...(await redraw(image, file)), original };
+    try {
+        return { ...(await redraw(image, file)), original };
+    } catch (error) {
+        if (file.type !== 'image/jpeg') throw error;
+        const bytes = new Uint8Array(await file.arrayBuffer());
+        return { ...original, blob: jpegWithoutMetadata(bytes), original };
+    }
 }

@@ -140,7 +140,13 @@ function Content({ message, caption, timeline, isExplainedBelow }) {
     const invitation =
         invitesTo &&
         html`<p><button class="link" onClick=${() => openGroup(invitesTo)}>${texts.openGroup}</button></p>`;
-    if (retracted || unsupported || hasBlockedNickname(message) || !(file || text)) {
+    if (
+        retracted ||
+        unsupported ||
+        message.acceptsInvitation ||
+        hasBlockedNickname(message) ||
+        !(file || text)
+    ) {
         const hint = unsupported === 'call' ? texts.callHint : retracted?.reason;
         return html`
             <span class="notice">

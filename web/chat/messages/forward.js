@@ -25,6 +25,7 @@ export function isForwardable(message) {
         !retracted &&
         !unsupported &&
         !invitesTo &&
+        !message.acceptsInvitation &&
         !hasBlockedNickname(message) &&
         Boolean(file ? file.url : text)
     );
@@ -74,6 +75,7 @@ function Forward({ message, close }) {
     return html`
         <${Form} action=${texts.send} onSubmit=${send}>
             <${PeoplePicker} selected=${selected} onChange=${select} ...${choice} />
+            ${message.file && html`<small>${texts.locationForwarded}</small>`}
         <//>
     `;
 }

@@ -50,6 +50,7 @@ export function previewOf(message) {
     if (hasBlockedNickname(message)) return { icon: 'Ban', text: texts.youBlocked };
     if (unsupported)
         return { icon: unsupported === 'call' ? 'Phone' : 'Lock', text: texts[unsupported] };
+    if (message.acceptsInvitation) return { icon: 'UserPlus', text: texts.invitationAccepted };
     if (invitesTo) return { icon: 'Users', text: texts.groupInvitation };
     if (!file) return text ? { text } : { icon: 'Info', text: texts.unknownContent };
     return { icon: mediaOf(file)?.icon ?? 'FileText', text: text || fileLabel(file) };

@@ -1,5 +1,13 @@
 // Decodes and draws pictures. Safari before 16.4 has no OffscreenCanvas, and turns only an <img> upright.
 
+import { ExplainedError } from '../texts/errors.js';
+import { texts } from '../texts/texts.js';
+
+const TEST_COLOUR = [20, 130, 240, 255];
+const TEST_PIXELS = 8;
+/** Some browsers add noise that nobody can see. */
+const NOISE_MAX = 8;
+
 /** Fails if the browser cannot read the picture. @param {Blob} blob @returns {Promise<HTMLImageElement>} */
 export function decodePicture(blob) {
     const image = new Image();
@@ -19,7 +27,7 @@ export function newCanvas(width, height) {
 }
 
 /** @param {CanvasRenderingContext2D} context @param {string} type @returns {Promise<Blob>} */
-export function encodePicture({ canvas }, type) {
+function toBlob({ canvas }, type) {
     return new Promise((resolve, reject) => {
         canvas.toBlob(
             (blob) => (blob ? resolve(blob) : reject(new Error('The picture is too large.'))),
@@ -27,4 +35,23 @@ export function encodePicture({ canvas }, type) {
             0.85,
         );
     });
+}
+
+/** To prevent fingerprinting, a browser can return stripes or a blank picture instead of what was drawn. */
+async function isCanvasFaithful() {
+    const drawn = newCanvas(TEST_PIXELS, TEST_PIXELS);
+    drawn.fillStyle = `rgb(${TEST_COLOUR.slice(0, 3)})`;
+    drawn.fillRect(0, 0, TEST_PIXELS, TEST_PIXELS);
+
+    const read = newCanvas(TEST_PIXELS, TEST_PIXELS);
+    read.drawImage(await decodePicture(await toBlob(drawn, 'image/png')), 0, 0);
+    const { data } = read.getImageData(0, 0, TEST_PIXELS, TEST_PIXELS);
+    return data.every((value, index) => Math.abs(value - TEST_COLOUR[index % 4]) <= NOISE_MAX);
+}
+
+/** Fails if the result would not be what was drawn. @param {CanvasRenderingContext2D} context @param {string} type */
+export async function encodePicture(context, type) {
+    if (!(await isCanvasFaithful().catch(() => false)))
+        throw new ExplainedError(texts.canvasBlocked);
+    return toBlob(context, type);
 }

@@ -1,0 +1,198 @@
+// What the web client does to files before it sends them. It needs neither a browser nor a server.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { jpegWithoutMetadata } from "../../web/chat/composer/jpeg.js";
+import { mayContainPhotos, statesLocation } from "../../web/chat/composer/location.js";
+import { takeShare } from "../../web/chat/composer/share.js";
+import { videoWithoutMetadata } from "../../web/chat/composer/videos.js";
+
+const PLACE = "+52.5200+013.4050/";
+const GPS_POINTER = "\x88\x25\0\x04\0\0\0\x01";
+
+/** The files here are built as strings, with one character for each byte. */
+const bytesOf = (text) => Buffer.from(text, "latin1");
+const textOf = async (blob) => Buffer.from(await blob.arrayBuffer()).toString("latin1");
+const fileOf = (text, name = "clip.mp4") => new File([bytesOf(text)], name);
+const words = (...numbers) =>
+  numbers
+    .map((number) => Buffer.from(number.toString(16).padStart(8, "0"), "hex").toString("latin1"))
+    .join("");
+
+describe("MP4 and QuickTime", () => {
+  const box = (type, ...parts) => words(8 + parts.join("").length) + type + parts.join("");
+  const free = (text) => box("free", "\0".repeat(text.length - 8));
+  const track = (kind, tables = "", extra = "") =>
+    box(
+      "trak",
+      box("mdia", box("hdlr", words(0, 0), kind), box("minf", box("stbl", tables))),
+      extra,
+    );
+  const start = box("ftyp", "isom");
+  const movie = (...parts) => box("moov", box("mvhd"), ...parts);
+  const cleaned = async (text) => textOf(await videoWithoutMetadata(fileOf(text)));
+
+  for (const [camera, data] of Object.entries({
+    Android: box("udta", box("\xa9xyz", PLACE)),
+    iPhone: box("meta", box("keys", "com.apple.quicktime.location.ISO6709"), box("ilst", PLACE)),
+    "3GPP": box("udta", box("loci", words(0x00348520, 0x000d67ae))),
+    XMP: box("uuid", "exif:GPSLatitude"),
+    unknown: box("CNTH", GPS_POINTER),
+  })) {
+    test(`${camera} data is blanked, and nothing moves`, async () => {
+      const video = (part) => start + part + box("mdat", "frames") + movie(track("vide"), part);
+      assert.equal(await cleaned(video(data)), video(free(data)));
+    });
+  }
+
+  test("a track's own metadata is blanked", async () => {
+    const data = box("udta", PLACE);
+    const video = (part) => start + movie(track("vide", "", part)) + box("mdat");
+    assert.equal(await cleaned(video(data)), video(free(data)));
+  });
+
+  for (const [form, sizes, offsets] of [
+    ["32-bit offsets", words(0, 0, 4, 1, 3, 2, 2), (all) => box("stco", words(0, 3, ...all))],
+    [
+      "64-bit offsets and equal samples",
+      words(0, 2, 4),
+      (all) => box("co64", words(0, 3, ...all.flatMap((one) => [0, one]))),
+    ],
+  ]) {
+    test(`a recorded route is blanked between the frames, with ${form}`, async () => {
+      const data = "frame1RRRRframe2RRframe3RRframe4";
+      const first = start.length + 8;
+      const runs = box("stsc", words(0, 2, 1, 2, 1, 2, 1, 1));
+      const chunks = offsets([first + 6, first + 16, first + 24]);
+      const route = track("meta", box("stsz", sizes) + runs + chunks);
+      assert.equal(
+        await cleaned(start + box("mdat", data) + movie(track("vide"), route)),
+        start + box("mdat", data.replaceAll("R", "\0")) + movie(track("vide"), free(route)),
+      );
+    });
+  }
+
+  test("a box can have a 64-bit size, and data can follow the last box", async () => {
+    const video = `${start}${words(1)}mdat${words(0, 22)}frames${movie(track("vide"))}`;
+    const result = await cleaned(`${video}\xff\xff\xff\xff${PLACE}`);
+    assert(result.startsWith(video) && !result.includes("013.4050"));
+  });
+
+  test("music keeps its title, and a recording loses its location", async () => {
+    const sound = (part) => start + movie(track("soun"), part) + box("mdat");
+    const [title, place] = [box("udta", "Yesterday"), box("udta", box("\xa9xyz", PLACE))];
+    assert.equal(await cleaned(sound(title)), sound(title));
+    assert.equal(await cleaned(sound(place)), sound(free(place)));
+  });
+
+  test("other files stay the same", async () => {
+    const photo = box("ftyp", "heic") + box("meta", "items");
+    for (const file of [
+      fileOf(photo, "a.heic"),
+      fileOf("The free world", "a.txt"),
+      fileOf("x", "x"),
+    ])
+      assert.equal(await videoWithoutMetadata(file), file);
+  });
+
+  test("a video that cannot be cleaned is an error", async () => {
+    const whole = start + box("mdat", "frames") + movie(track("vide"));
+    const outside = box("stsz", words(0, 9, 1)) + box("stsc", words(0, 1, 1, 1, 1));
+    for (const file of [
+      fileOf(whole.slice(0, -3)),
+      fileOf(start + box("moov", box("cmov", "compressed"))),
+      fileOf(start + movie(track("vide"), track("meta")) + box("moof") + box("mdat")),
+      fileOf(start + movie(track("vide"), track("meta", outside + box("stco", words(0, 1, 9999))))),
+      fileOf("RIFF....AVI LIST", "clip.avi"),
+    ])
+      await assert.rejects(videoWithoutMetadata(file));
+  });
+});
+
+test("WebM loses its tags, also if its length is unknown", async () => {
+  const element = (id, content) => words(id) + String.fromCharCode(0x80 + content.length) + content;
+  const unknown = (id) => `${words(id)}\x01${"\xff".repeat(7)}`;
+  const [header, segment, cluster, tags] = [0x1a45dfa3, 0x18538067, 0x1f43b675, 0x1254c367];
+  const video = (content) =>
+    element(header, "webm") +
+    unknown(segment) +
+    element(cluster, "frames") +
+    element(tags, content) +
+    `${unknown(cluster)}frames`;
+
+  const result = await videoWithoutMetadata(fileOf(video(PLACE), "clip.webm"));
+  assert.equal(await textOf(result), video(`\xec\x01\0\0\0${words(9)}${"\0".repeat(9)}`));
+});
+
+describe("JPEG without a canvas", () => {
+  const segment = (code, content) => `\xff${code}${words(content.length + 2).slice(2)}${content}`;
+  const exif = (entry) => segment("\xe1", `Exif\0\0${entry}${GPS_POINTER}Mantua`);
+  const colours = segment("\xe2", "ICC_PROFILE\0");
+  // A table between two scans can have the bytes that otherwise end the picture.
+  const scans = `${segment("\xda", "1")}a\xff\0b\xff\xd0c${segment("\xc4", "\xff\xd9")}d\xff\xd9`;
+  const cleaned = (text) => textOf(jpegWithoutMetadata(new Uint8Array(bytesOf(text))));
+
+  test("only the picture and its colours remain", async () => {
+    const extras = exif("") + segment("\xed", "Photoshop 3.0") + segment("\xfe", "");
+    const photo = `\xff\xd8${extras}${colours}${scans}motion${PLACE}`;
+    assert.equal(await cleaned(photo), `\xff\xd8${colours}${scans}`);
+  });
+
+  test("it stays upright", async () => {
+    const turned = "\x01\x12\0\x03\0\0\0\x01\0\x06";
+    const expected = segment("\xe1", `Exif\0\0MM\0*${words(8)}\0\x01${turned}\0\0${words(0)}`);
+    for (const entry of [turned, "\x12\x01\x03\0\x01\0\0\0\x06\0"])
+      assert.equal(await cleaned(`\xff\xd8${exif(entry)}${scans}`), `\xff\xd8${expected}${scans}`);
+  });
+
+  test("a damaged one is an error", () => {
+    for (const text of [
+      "",
+      "\x89PNG\xff\xd9",
+      `\xff\xd8${exif("").slice(0, 9)}`,
+      "\xff\xd8\xff\xe1",
+    ])
+      assert.throws(() => jpegWithoutMetadata(new Uint8Array(bytesOf(text))));
+  });
+});
+
+test("a location is found in any file, also between two reads", async () => {
+  const littleEndian = "\x25\x88\x04\0\x01\0\0\0";
+  for (const sign of [GPS_POINTER, littleEndian, "<exif:GPSLatitude>", PLACE])
+    assert(await statesLocation(fileOf(`${"x".repeat(3_999_997)}${sign}`)), sign);
+  for (const text of ["Exif\0\0MM\0*", '<path d="M-12.345-123.456z"/>'])
+    assert(!(await statesLocation(fileOf(text))), text);
+});
+
+test("an archive may contain photos unless its list of files shows otherwise", async () => {
+  const zip = (name) =>
+    fileOf(`PK\x03\x04dataPK\x01\x02${"\0".repeat(42)}${name}PK\x05\x06`, "a.zip");
+  assert(await mayContainPhotos(zip("word/media/IMG_1.JPEG")));
+  assert(await mayContainPhotos(fileOf("7z", "holiday.7z")));
+  assert(!(await mayContainPhotos(zip("notes.txt"))));
+});
+
+describe("a share", () => {
+  /** Node.js has no CacheStorage. */
+  function storageWith(fields) {
+    const form = new FormData();
+    for (const [name, value] of fields) form.append(name, value);
+    let kept = new Response(form);
+    return { match: async () => kept, delete: async () => (kept = undefined) };
+  }
+  const textFor = async (fields) => (await takeShare(storageWith(Object.entries(fields))))?.text;
+
+  test("has each part of its text once", async () => {
+    const url = "https://example.org/";
+    assert.equal(await textFor({ title: "News", url }), `News\n${url}`);
+    assert.equal(await textFor({ title: "News", text: `News ${url}`, url }), `News ${url}`);
+    assert.equal(await textFor({ title: "", text: " ", files: new File([], "") }), undefined);
+  });
+
+  test("is taken once, with all its files", async () => {
+    const files = ["一.jpg", "b.jpg"].map((name) => ["files", fileOf("photo", name)]);
+    const storage = storageWith([["title", "2 photos"], ...files]);
+    const share = await takeShare(storage);
+    assert.deepEqual([share.files.map(({ name }) => name), share.text], [["一.jpg", "b.jpg"], ""]);
+    assert.equal(await takeShare(storage), undefined);
+  });
+});

@@ -1,0 +1,71 @@
+// Lets somebody who already has an account use an invitation link.
+
+import '../app.js';
+import { isAddress, typedAddress } from '../state/address.js';
+import { useName } from '../state/profiles.js';
+import { openChat, openJoinedGroup } from '../state/route.js';
+import { client, summaryOf } from '../state/session.js';
+import { fill, texts } from '../texts/texts.js';
+import { showDialog } from '../ui/dialog.js';
+import { Form } from '../ui/form.js';
+import { showToast } from '../ui/toast.js';
+import { html } from '../vendor/preact.js';
+
+/** @typedef {{uri: string, group: string}} Invitation Without a group, `group` is empty. */
+
+const ADMISSION_TIMEOUT_MS = 15_000;
+
+/** Anybody can make up such a link, so nothing happens before the user agrees. @param {Invitation} invitation */
+export function showReceivedInvitation(invitation) {
+    const inviter = typedAddress(invitation.uri);
+    if (!isAddress(inviter)) return;
+    if (inviter === client().address) return showToast(texts.ownInvitation);
+    showDialog(
+        texts.acceptInvitation,
+        (close) => html`<${Question} inviter=${inviter} invitation=${invitation} close=${close} />`,
+    );
+}
+
+/** @param {string} group */
+const isInvitedTo = (group) =>
+    client()
+        .groups.invitations.get()
+        .some((invitation) => invitation.group === group);
+
+/** The server invites in the background, and not at all if the link was used up meanwhile. @param {string} group */
+async function awaitAdmission(group) {
+    let stop = () => {};
+    await new Promise((resolve) => {
+        if (isInvitedTo(group)) return resolve(true);
+        stop = client().groups.invitations.subscribe(() => isInvitedTo(group) && resolve(true));
+        setTimeout(resolve, ADMISSION_TIMEOUT_MS);
+    });
+    stop();
+    return isInvitedTo(group);
+}
+
+/** @param {Invitation} invitation */
+async function accept({ uri, group }) {
+    const { people, groups } = client();
+    // A member would only take one of the link's uses away.
+    if (summaryOf(group).isGroup && !summaryOf(group).left) return openChat(group);
+
+    const inviter = await people.acceptInvitation(uri);
+    if (group && (await awaitAdmission(group))) {
+        await groups.join(group);
+        return openJoinedGroup(group);
+    }
+    openChat(inviter);
+    if (group) showToast(texts.notAdmitted);
+}
+
+/** @param {{inviter: string, invitation: Invitation, close(): void}} props */
+function Question({ inviter, invitation, close }) {
+    const name = useName(inviter);
+    const question = invitation.group ? texts.acceptGroupHint : texts.acceptHint;
+    return html`
+        <${Form} action=${texts.accept} onCancel=${close} onSubmit=${() => accept(invitation)}>
+            <p>${fill(question, { name, address: inviter })}</p>
+        <//>
+    `;
+}
