@@ -219,7 +219,16 @@ impl Presence {
             let loaded = Box::pin(self.load_privacy(from)).await;
             loaded.map_err(|error| storage_error(&error))?;
         }
-        let forged = |child: &Child<'_>| forged_delay(config, child);
+        // A failed lookup must not keep a client from leaving a room.
+        let sender = if stanza.has("nick", ns::NICK) {
+            self.cache.load(&from.bare).await.ok().flatten()
+        } else {
+            None
+        };
+        let forged = |child: &Child<'_>| {
+            forged_delay(config, child)
+                || sender.as_ref().is_some_and(|own| own.is_other_nick(child))
+        };
         let stanza = &stanza.rewrite().strip(&forged).build();
         match (stanza.to().zip(destination), request_of(kind)) {
             (Some((to, destination)), Some(request)) => {

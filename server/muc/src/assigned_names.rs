@@ -32,14 +32,14 @@ use crate::task::{Job, RoomState, Task};
 use crate::{nick, refuse};
 
 /// The highest number that is appended to a displaced nickname.
-const NUMBER_MAX: u8 = 99;
+pub(crate) const NUMBER_MAX: u8 = 99;
 const TAKEN: &str =
     "this nickname, or a similar one, is the name of somebody who belongs to this room";
 
 impl Room {
     /// The new nickname that a presence asks for. There is none if the room refuses the sender anyway, because an error about a
     /// nickname would tell a stranger who belongs to the room.
-    fn wanted_nick(&self, input: &Incoming) -> Option<String> {
+    pub(crate) fn wanted_nick(&self, input: &Incoming) -> Option<String> {
         let stanza = &input.stanza;
         if stanza.kind() != Kind::Presence || stanza.presence_type() != Ok(PresenceType::Available)
         {
@@ -244,23 +244,35 @@ impl Task {
 
     /// Checks the nickname of a join or a nickname change. Returns the reply if it is refused.
     pub(crate) async fn check_assigned_name(&mut self, event: &Event) -> Option<Effects> {
-        let (Event::Received(input, _), RoomState::Room(room)) = (event, &self.state) else {
+        let Event::Received(input, _) = event else {
             return None;
         };
-        let nick = room.wanted_nick(input)?;
-        let mut error = Box::pin(self.claim_nick(&input.from, &nick)).await.err()?;
-
-        // If the sender had reserved the nickname, the join continues with its replacement.
-        let replacement = self.room().and_then(|room| room.numbered_nick(input));
-        if let Some((replacement, _)) = replacement {
-            error = Box::pin(self.claim_nick(&input.from, &replacement))
-                .await
-                .err()?;
-        }
+        let error = match self.hold_to_assigned_name(input).await {
+            Ok(()) => self.check_wanted_nick(input).await?,
+            Err(error) => error,
+        };
 
         let mut out = Effects::default();
         out.refuse(input, &error.by(self.jid.to_jid()));
         Some(out)
+    }
+
+    /// The error for a presence that asks for a closed nickname. One that the room has chosen itself needs no check.
+    async fn check_wanted_nick(&mut self, input: &Incoming) -> Option<StanzaError> {
+        let room = self.room()?;
+        if room.given_nick(input).is_some() {
+            return None;
+        }
+        let nick = room.wanted_nick(input)?;
+        let error = Box::pin(self.claim_nick(&input.from, &nick)).await.err()?;
+
+        // If the sender had reserved the nickname, the join continues with its replacement.
+        let Some((replacement, _)) = self.room().and_then(|room| room.numbered_nick(input)) else {
+            return Some(error);
+        };
+        Box::pin(self.claim_nick(&input.from, &replacement))
+            .await
+            .err()
     }
 
     async fn holders_for(
@@ -283,7 +295,11 @@ impl Task {
 
     /// Refuses a nickname that is closed to the user. If it is the user's own assigned name, and she is a member from the room's
     /// host, it is taken from anybody else who has it.
-    async fn claim_nick(&mut self, session: &SessionHandle, nick: &str) -> Result<(), StanzaError> {
+    pub(crate) async fn claim_nick(
+        &mut self,
+        session: &SessionHandle,
+        nick: &str,
+    ) -> Result<(), StanzaError> {
         let user = &session.bare;
         let holders = self.holders_for(session, nick).await?;
         if holders.is_empty() {

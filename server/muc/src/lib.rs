@@ -50,6 +50,7 @@ mod notifications;
 mod occupant;
 mod operator_commands;
 mod operator_queries;
+mod own_names;
 mod owner;
 mod presence;
 mod presence_batches;

@@ -346,7 +346,11 @@ impl Task {
     /// sender's own archive.
     async fn create_for(&mut self, input: Incoming, own: Option<Box<Message>>) -> Effects {
         let mut out = Effects::default();
-        match self.create(&input).await {
+        let mut created = self.create(&input).await;
+        if created.is_ok() {
+            created = Box::pin(self.hold_to_assigned_name(&input)).await;
+        }
+        match created {
             Ok(()) => self.apply(Event::Received(input, own)),
             Err(error) => {
                 out.refuse(&input, &error.by(self.jid.to_jid()));

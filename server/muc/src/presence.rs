@@ -67,7 +67,10 @@ impl Room {
                     .ok_or_else(|| malformed("the nickname has no visible characters"))?;
                 match stanza.child("x", ns::MUC) {
                     Some(x) => self.enter(input, &Join::parse(&x), nick, key, now, out),
-                    None if is_occupant => self.update_presence(input, nick, key, out),
+                    None if is_occupant => match self.given_nick(input) {
+                        Some((given, key)) => self.update_presence(input, &given, key, out),
+                        None => self.update_presence(input, nick, key, out),
+                    },
                     None => {
                         out.send(&input.from, not_joined_presence(stanza.to()));
                         Ok(())
@@ -287,8 +290,11 @@ impl Room {
     }
 
     /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames. Otherwise, the one that a
-    /// muted user is held to.
+    /// muted user is held to. An assigned name comes before both.
     pub(crate) fn enforced_nick(&self, input: &Incoming) -> Option<(String, String)> {
+        if let Some(given) = self.given_nick(input) {
+            return Some(given);
+        }
         let entry = self.affiliations.get(input.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
         let Some(nick) = entry.and_then(|entry| entry.nick.clone()) else {
@@ -334,6 +340,9 @@ impl Room {
         // `add_client` below replaces the client with one that counts as up to date, so its state is restored afterwards.
         let delivery_state = self.delivery_state(input.from.key).unwrap_or_default();
         let (mut role, mut codes, mut old_key) = (None, &[][..], None);
+        if self.given_nick(input).is_some() {
+            codes = &[210];
+        }
         let is_shared = before.clients.len() > 1;
         if before.nick() != nick && is_shared && self.occupants.key_of(input.from.key) == Some(&key)
         {

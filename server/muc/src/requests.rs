@@ -102,7 +102,8 @@ impl Room {
         let nick = form.as_ref().and_then(|form| form.value(NICK));
         let nick = nick
             .ok_or_else(|| refuse(StanzaCondition::BadRequest).text("the nickname is missing"))?;
-        let key = nick::key(nick).filter(|_| self.jid.with_resource(nick).is_ok());
+        let nick = self.nick_to_reserve(input, nick)?;
+        let key = nick::key(&nick).filter(|_| self.jid.with_resource(&nick).is_ok());
         let key = key.ok_or_else(|| {
             refuse(StanzaCondition::NotAcceptable).text("the nickname is invalid or too long")
         })?;
@@ -110,7 +111,7 @@ impl Room {
         let is_affiliated = self.affiliations.of(&input.from.bare) > Affiliation::None;
         let new = Entry {
             pending: !is_affiliated && self.admits(input, None).is_err(),
-            nick: Some(nick.to_owned()),
+            nick: Some(nick),
             ..old.cloned().unwrap_or_default()
         };
         // A stranger must not learn which nicknames the members have.

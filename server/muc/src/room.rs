@@ -38,6 +38,7 @@ use crate::message::RecentPrivate;
 use crate::moderation::Retraction;
 use crate::muted_nicks::MutedNicks;
 use crate::occupant::{Client, Forms, Occupant, Occupants};
+use crate::own_names::NamedSender;
 use crate::push::Wakeable;
 use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
@@ -299,6 +300,7 @@ pub struct Room {
     pub(crate) forwarded: ForwardedRequests,
     pub(crate) recent_private: RecentPrivate,
     pub(crate) muted_nicks: MutedNicks,
+    pub(crate) named_sender: Option<NamedSender>,
     /// When the cached presences were last dropped.
     caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
@@ -344,6 +346,7 @@ impl Room {
             forwarded: ForwardedRequests::default(),
             recent_private: RecentPrivate::default(),
             muted_nicks: MutedNicks::default(),
+            named_sender: None,
             caches_dropped_at: Timestamp::default(),
             policies_checked: None,
             followers_checked: false,

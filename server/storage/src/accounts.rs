@@ -50,6 +50,8 @@ pub struct LoginRecord {
     pub has_push: bool,
     /// Whether its private XML (XEP-0049) has settings for single conversations, such as muted rooms.
     pub has_conversation_states: bool,
+    /// The display name that an administrator or a source has assigned to it.
+    pub assigned_name: Option<String>,
     pub last_activity: Option<LastActivity>,
     pub status: AccountStatus,
 }

@@ -217,10 +217,12 @@ impl Avatars {
         let hash = photo.as_ref().map(Self::hash).unwrap_or_default();
         let mut changes = Vec::new();
         let is_assigned = profile.name.is_some() && !profile.is_name_chosen;
+        let is_due =
+            is_assigned && (name != old_name || self.pep.has_other_nickname(account, name).await?);
         if name != old_name && !is_assigned {
             let new = profile.name.as_deref();
             self.pep.follow_name(account, Some(old_name), new).await?;
-        } else if name != old_name {
+        } else if is_due {
             changes.push(publish(
                 ns::NICK,
                 Some("current"),
@@ -247,6 +249,10 @@ impl Avatars {
                 }
                 Ok(()) => {}
             }
+        }
+        // A node with another audience does not get the assigned name, but must not keep an earlier nickname.
+        if is_due && self.pep.has_other_nickname(account, name).await? {
+            self.pep.set_nickname(account, "").await?;
         }
         Ok(format!("{hash}/{name}"))
     }

@@ -192,11 +192,11 @@ impl Pep {
             access: Access::Anyone,
             switch: Some(Feature::Pep),
             handler: handler(&parts, |(bookmarks, avatars), request| async move {
-                // Refuses to publish a nickname or a vCard4 with a name that is assigned to another user.
                 avatars.pep().check_names(&request).await?;
+                let withdrawn = avatars.pep().nickname_to_withdraw(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await?;
-                avatars.pep().follow_nickname(&request).await?;
+                avatars.pep().follow_nickname(&request, withdrawn).await?;
                 Ok(answer)
             }),
         };

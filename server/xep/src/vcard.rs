@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use eider_config::Feature;
-use eider_core::account::assigned_names::{check_chosen, names_in};
+use eider_core::account::assigned_names::{check_chosen, names_in, remove_other_names};
 use eider_core::account::cache::{AccountCache, CachedAccount};
 use eider_core::account::{profile, user_search};
 use eider_core::roster::Rosters;
@@ -77,10 +77,15 @@ impl VCards {
         let found = self.storage.vcard_get(cached.id).await;
         let found = found.map_err(|error| storage_error(&error))?;
         let read = found.and_then(|found| Element::parse_stored(found.xml).ok());
-        let read = match read {
+        let mut read = match read {
             Some(card) => Some(self.without_private_photo(request, card).await?),
             None => None,
         };
+        if let (Some(card), Some(assigned)) = (&mut read, &cached.assigned_name)
+            && is_from_same_host(request)
+        {
+            remove_other_names(card, assigned, &request.to);
+        }
         let visible = self.visible_profile(request, &cached).await;
         let read = profile::add_to_vcard(read, &visible.map_err(|error| storage_error(&error))?);
         match read {
@@ -121,14 +126,20 @@ impl VCards {
     ) -> Result<(), StanzaError> {
         let new = display_name(&request.payload);
         if given.name.is_some() {
-            // Some clients write a vCard with nothing but a photo.
-            let Some(new) = new else {
+            // Some clients write a vCard with nothing but a photo, so only an empty field removes the name.
+            let has_field = |name: &str| request.payload.has(name, ns::VCARD);
+            if new.is_none() && !has_field("FN") && !has_field("NICKNAME") {
                 return Ok(());
-            };
-            let groups = &self.rosters.groups;
-            return profile::choose_name(&*self.storage, groups, &request.to, account, &new).await;
+            }
+            let (groups, name) = (&self.rosters.groups, new.as_deref().unwrap_or_default());
+            profile::choose_name(&*self.storage, groups, &request.to, account, name).await?;
+            // The nickname follows in the background, but only from a name that has been published there.
+            if new.is_some() || !given.is_name_chosen {
+                return Ok(());
+            }
         }
 
+        let old = given.name.as_deref().or(old);
         let host = request.config.host(request.to.domain());
         if new.as_deref() == old || !host.is_some_and(|host| host.has(Feature::Pep)) {
             return Ok(());
@@ -209,6 +220,14 @@ impl VCards {
         }
         indexed.map_err(|error| storage_error(&error))
     }
+}
+
+/// Whether another user of the account's host asks, or somebody in one of its rooms who is known only by a nickname.
+fn is_from_same_host(request: &Request) -> bool {
+    let domain = request.from.domain();
+    let host = request.config.host(request.to.domain());
+    !request.is_own()
+        && host.is_some_and(|host| domain == host.name || domain == host.rooms_domain())
 }
 
 /// The name in a vCard, in the form that a profile would have.

@@ -315,7 +315,7 @@ async function groups() {
   assert.deepEqual([webpush.notification.body, webpush.headers.Topic], ["Einladung", data.tag]);
   const desk = await online(author, "desk");
   await desk.send(
-    xml("presence", { to: `${room}/Ghost` }, xml("x", "http://jabber.org/protocol/muc")),
+    xml("presence", { to: `${room}/push-author` }, xml("x", "http://jabber.org/protocol/muc")),
   );
   await desk.stanza("the subject", (stanza) => stanza.getChild("subject"));
   const write = (text) =>
@@ -334,7 +334,7 @@ async function groups() {
   await gets(android, "王芳: Photo");
   await succeed("room", "set", room, "whois=moderators");
   await write("Boo");
-  await gets(android, "Ghost: Boo");
+  await gets(android, "push-author: Boo");
   assert(!sentTo(iphone).some((one) => one.shown), "the owner was alerted");
 }
 

@@ -1,4 +1,5 @@
 //! A display name that an administrator or a source assigns is an identity: nobody else may choose it, or one that looks the same.
+//! Its holder cannot show another name either, except her user name.
 //!
 //! Two accounts can still be assigned the same name. A name that a user chose is not protected.
 //!
@@ -18,6 +19,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::{Child, Stanza};
 use eider_xmpp::{nick, ns};
 
+use super::cache::CachedAccount;
 use crate::push::is_unspaced;
 
 /// The most names in one profile. Each costs a query.
@@ -39,6 +41,67 @@ fn key_of(name: &str) -> String {
     key.chars().take(KEY_CHARACTERS).collect()
 }
 
+/// The name in a profile, if it is assigned.
+pub fn assigned_in(profile: &Profile) -> Option<&str> {
+    profile.name.as_deref().filter(|_| !profile.is_name_chosen)
+}
+
+/// The words of a name's key, sorted, because the order of given and family names depends on the language.
+fn words_of(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for c in nick::fold(name).chars() {
+        if is_unspaced(c) {
+            spaced.extend([' ', c, ' ']);
+        } else {
+            spaced.push(c);
+        }
+    }
+    let mut words: Vec<String> = spaced.split_whitespace().map(str::to_owned).collect();
+    words.sort_unstable();
+    words
+}
+
+/// Whether the holder of an `assigned` name may show `name`. It must be that name or her user name, or be empty. Rooms tell
+/// namesakes apart by a number or the user name in brackets.
+pub fn is_own(assigned: &str, account: &BareJid, name: &str) -> bool {
+    let user = account.localpart().unwrap_or_default();
+    if name == assigned || name == user {
+        return true;
+    }
+
+    let parts = name
+        .strip_suffix(')')
+        .and_then(|rest| rest.rsplit_once(" ("));
+    let base = match parts {
+        Some((base, added)) if added == user || added.parse::<u8>().is_ok() => base,
+        _ => name,
+    };
+    let own = [words_of(assigned), words_of(user)];
+    let words = words_of(name);
+    words.is_empty() || own.contains(&words) || own.contains(&words_of(base))
+}
+
+impl CachedAccount {
+    /// Whether the account may show this name. Without an assigned name, that is any.
+    pub fn may_show(&self, name: &str) -> bool {
+        let assigned = self.assigned_name.as_deref();
+        assigned.is_none_or(|assigned| is_own(assigned, self.bare(), name))
+    }
+
+    /// Whether a part of the account's message or presence is a nickname (XEP-0172 §4) that it may not show.
+    pub(crate) fn is_other_nick(&self, child: &Child<'_>) -> bool {
+        child.is("nick", ns::NICK) && !self.may_show(&child.element().text())
+    }
+}
+
+/// Removes the names from an account's vCard that differ from its `assigned` one.
+pub fn remove_other_names(card: &mut Element, assigned: &str, account: &BareJid) {
+    card.retain_children(|field| {
+        let names = names_in_field(field);
+        names.iter().all(|name| is_own(assigned, account, name))
+    });
+}
+
 /// Stores a profile, with the key by which its name is found if it is assigned.
 ///
 /// # Errors
@@ -48,8 +111,7 @@ pub async fn store_profile(
     id: AccountId,
     profile: &Profile,
 ) -> Result<(), Error> {
-    let assigned = profile.name.as_deref().filter(|_| !profile.is_name_chosen);
-    let key = assigned.map(key_of).unwrap_or_default();
+    let key = assigned_in(profile).map(key_of).unwrap_or_default();
     storage.profile_put(id, profile, &key).await
 }
 
@@ -112,30 +174,31 @@ pub fn names_in(payload: &Element) -> Vec<String> {
     if payload.is("nick", ns::NICK) {
         return vec![payload.text()];
     }
-    let mut names = Vec::new();
-    for field in payload.children() {
-        let part = |name: &str| {
-            let found = field
-                .children()
-                .find(|part| part.name().eq_ignore_ascii_case(name));
-            found.map(Element::text)
-        };
-        match field.name() {
-            "FN" | "NICKNAME" => names.push(field.text()),
-            "fn" | "nickname" => names.extend(field.children().map(Element::text)),
-            "N" | "n" => {
-                // Clients order the parts by their language.
-                for order in [
-                    ["prefix", "given", "family", "surname"],
-                    ["prefix", "family", "surname", "given"],
-                ] {
-                    names.push(Vec::from_iter(order.into_iter().filter_map(part)).join(" "));
-                }
-            }
-            _ => {}
+    payload.children().flat_map(names_in_field).collect()
+}
+
+fn names_in_field(field: &Element) -> Vec<String> {
+    let part = |name: &str| {
+        let found = field
+            .children()
+            .find(|part| part.name().eq_ignore_ascii_case(name));
+        found.map(Element::text)
+    };
+    match field.name() {
+        "FN" | "NICKNAME" => vec![field.text()],
+        "fn" | "nickname" => field.children().map(Element::text).collect(),
+        "N" | "n" => {
+            // Clients order the parts by their language.
+            let orders = [
+                ["prefix", "given", "family", "surname"],
+                ["prefix", "family", "surname", "given"],
+            ];
+            let join =
+                |order: [&str; 4]| Vec::from_iter(order.into_iter().filter_map(part)).join(" ");
+            orders.map(join).to_vec()
         }
+        _ => Vec::new(),
     }
-    names
 }
 
 /// Checks the names that a user publishes about herself. The names in `kept` are hers already, so she may publish them again.
@@ -210,5 +273,30 @@ async fn classify_all(storage: &dyn Storage) -> Result<(), Error> {
         if batch.len() < CLASSIFY_BATCH as usize {
             return Ok(());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_holder_of_a_name_may_show_only_that_and_her_user_name() {
+        let account = BareJid::parse("s1001@example.org").expect("a JID");
+        for own in [
+            "anna berg",
+            "Berg Anna",
+            "Anna Berg (2)",
+            "Anna Berg (s1001)",
+            "S1001",
+            "",
+        ] {
+            assert!(is_own("Anna Berg", &account, own), "{own}");
+        }
+        for other in ["Mrs Berg", "Anna", "Anna Berg (teacher)", "Mrs Berg (2)"] {
+            assert!(!is_own("Anna Berg", &account, other), "{other}");
+        }
+        assert!(is_own("王芳", &account, "芳 王") && !is_own("王芳", &account, "王老师"));
+        assert!(is_own("Ben (5)", &account, "ben (5) (2)"));
     }
 }

@@ -179,6 +179,8 @@ pub struct CachedAccount {
     /// The devices that are registered for push notifications, if there are any.
     pub push: Option<Box<Devices>>,
     pub privacy: Option<Box<CachedLists>>,
+    /// The display name that an administrator or a source has assigned to it.
+    pub assigned_name: Option<Box<str>>,
     states: Option<Box<States>>,
     bare: BareJid,
     pub(super) blocked: HashSet<String>,
@@ -205,6 +207,7 @@ impl CachedAccount {
             owed: Owed::default(),
             push,
             privacy,
+            assigned_name: record.assigned_name.map(String::into_boxed_str),
             states,
             bare,
             blocked: record.block_list.jids.into_iter().collect(),

@@ -102,8 +102,7 @@ pub async fn choose_name(
     let old = storage.profile_get(id).await;
     let old = old.map_err(|error| storage_error(&error))?;
     let name = chosen(name).name;
-    let is_assigned = old.name.is_some() && !old.is_name_chosen;
-    if is_assigned || name == old.name {
+    if assigned_names::assigned_in(&old).is_some() || name == old.name {
         return Ok(());
     }
     assigned_names::check_chosen(storage, account, name.as_slice(), &[]).await?;
@@ -210,6 +209,9 @@ impl AccountChanges {
             self.remove_public_name(account, id).await?;
         }
         assigned_names::store_profile(&*self.storage, id, &new).await?;
+        if assigned_names::assigned_in(&old) != assigned_names::assigned_in(&new) {
+            self.cache.forget(account.as_str());
+        }
         // This starts the background work, which profiles have in common with shared groups.
         self.groups().changed(account.domain());
         Ok(())

@@ -127,6 +127,9 @@ pub async fn index(
         && let Some(card) = &mut vcard
     {
         card.retain_children(|child| !child.is("N", ns::VCARD));
+        if let Some(assigned) = super::assigned_names::assigned_in(&profile) {
+            super::assigned_names::remove_other_names(card, assigned, account);
+        }
     }
     let vcard = super::profile::add_to_vcard(vcard, &profile);
     let entry = entry(account, vcard.as_ref());

@@ -66,7 +66,11 @@ impl Room {
         }
         match (query.name(), set) {
             ("subscribe", true) => {
-                let row = self.subscribe(&account, query, is_admin)?;
+                let mut nick = query.attr("nick").unwrap_or_default().to_owned();
+                if account == input.from.bare {
+                    nick = self.nick_to_reserve(input, &nick)?;
+                }
+                let row = self.subscribe(&account, &nick, query, is_admin)?;
                 let result = describe("subscribe", None, &row);
                 out.0.push(store(input, account, row, Some(result)));
             }
@@ -92,6 +96,7 @@ impl Room {
     fn subscribe(
         &self,
         account: &BareJid,
+        nick: &str,
         query: &Element,
         by_admin: bool,
     ) -> Result<RoomAffiliation, StanzaError> {
@@ -107,7 +112,6 @@ impl Room {
             let full = refuse(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
             return Err(full.limit("room_occupants").text("the room is full"));
         }
-        let nick = query.attr("nick").unwrap_or_default();
         let nodes = Nodes::parse(query.children().filter_map(|event| event.attr("node")));
         let row = self.affiliations.subscribed(account, nick, nodes)?;
         // The nickname must not be another account's current one. `nick::key` gives similar nicknames the same key.

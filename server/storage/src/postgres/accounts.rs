@@ -37,7 +37,8 @@ const COUNT: &str = "SELECT accounts FROM host_size WHERE host = $1";
 
 // The query for everything that a session needs to start. The function `login` reads its columns by number: 9 and 10 are the
 // watermark, 11 counts the pending subscription requests, 12 is whether a device has push notifications, and 13 to 19 are the
-// seven `status_columns`. The last, 22, is whether the private XML has settings for single conversations, such as muted rooms.
+// seven `status_columns`. 22 is whether the private XML has settings for single conversations, such as muted rooms, and 23 the
+// assigned name.
 macro_rules! login {
     ($condition:literal) => {
         concat!(
@@ -48,7 +49,8 @@ macro_rules! login {
             status_columns!(),
             ", a.device_passwords, a.privacy_lists,
              EXISTS (SELECT 1 FROM private_xml x WHERE x.account = a.id
-             AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0')), a.localpart
+             AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0')),
+             (SELECT n.name FROM profile n WHERE n.account = a.id AND n.name_key <> ''), a.localpart
              FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE ",
             $condition
         )
@@ -101,6 +103,7 @@ fn login(row: &PgRow) -> Result<LoginRecord, Error> {
         pending_requests: pending as u32,
         has_push: get(row, 12)?,
         has_conversation_states: get(row, 22)?,
+        assigned_name: get(row, 23)?,
         last_activity: last_activity(row, 7)?,
         status: status(row, 13)?,
     })

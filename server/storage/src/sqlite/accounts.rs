@@ -22,7 +22,7 @@ const REMOVE_STEP_ROWS: u32 = 1000;
 /// Pages of the search index rewritten after a removal, about 4 MB. SQLite merges the rest of a larger index as it grows.
 const MERGE_PAGES: i64 = 1000;
 
-/// Everything that a session needs at login; `login` appends the condition. The last column says whether the private XML has
+/// Everything that a session needs at login; `login` appends the condition. Column 22 says whether the private XML has
 /// states of conversations, such as muted or archived ones.
 const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
@@ -32,7 +32,8 @@ const LOGIN: &str = concat!(
     status_columns!(),
     ", a.device_passwords, a.privacy_lists,
      EXISTS (SELECT 1 FROM private_xml x WHERE x.account = a.id
-     AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0'))
+     AND x.namespace IN ('urn:eider:push:0', 'urn:eider:conversations:0')),
+     (SELECT n.name FROM profile n WHERE n.account = a.id AND n.name_key <> '')
      FROM account a LEFT JOIN archive_owner o ON o.owner = a.id WHERE"
 );
 
@@ -70,6 +71,7 @@ fn login(
             let device_passwords = crate::device_passwords::decode(&blob(row, 20)?);
             let privacy_lists = row.get(21)?;
             let has_conversation_states = row.get(22)?;
+            let assigned_name = row.get(23)?;
             let preferences =
                 decode_archive_preferences(row.get::<_, Option<String>>(4)?.as_deref());
             let blocked = decode_strings(&row.get::<_, String>(6)?);
@@ -96,6 +98,7 @@ fn login(
                     pending_requests,
                     has_push,
                     has_conversation_states,
+                    assigned_name,
                     last_activity,
                     status: status?,
                 })

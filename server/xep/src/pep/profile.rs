@@ -1,6 +1,6 @@
 //! The rules for the PEP nodes that hold a user's name and avatar.
 
-use eider_core::account::assigned_names::{check_chosen, names_in};
+use eider_core::account::assigned_names::{assigned_in, check_chosen, is_own, names_in};
 use eider_core::account::profile::{choose_name, chosen};
 use eider_pubsub::AccessModel;
 use eider_xmpp::element::Element;
@@ -15,8 +15,16 @@ use crate::{Request, storage_error};
 /// XEP-0292: the node of a vCard4.
 const VCARD4_NODE: &str = "urn:xmpp:vcard4";
 
+/// Whether the account itself changes its nickname's node by one of these actions.
+fn changes_nickname(request: &Request, actions: &[&str]) -> bool {
+    let is_change =
+        |part: &Element| part.attr("node") == Some(ns::NICK) && actions.contains(&part.name());
+    request.set && request.is_own() && request.payload.children().any(is_change)
+}
+
 impl Pep {
-    /// Refuses a nickname (XEP-0172) or a vCard4 with a name that is assigned to another user.
+    /// Refuses a nickname (XEP-0172) or a vCard4 with a name that is assigned to another user, or that differs from the account's
+    /// own assigned name.
     pub(super) async fn check_names(&self, request: &Request) -> Result<(), StanzaError> {
         let is_profile = |part: &&Element| {
             part.name() == "publish" && matches!(part.attr("node"), Some(ns::NICK | VCARD4_NODE))
@@ -42,8 +50,22 @@ impl Pep {
             return Ok(());
         };
         let profile = cache.storage().profile_get(account.id).await;
-        let own = Vec::from_iter(profile.map_err(|error| storage_error(&error))?.name);
-        let checked = check_chosen(cache.storage(), &request.to, &names, &own).await;
+        let profile = profile.map_err(|error| storage_error(&error))?;
+        let checked = match assigned_in(&profile) {
+            Some(assigned) if !names.iter().all(|name| is_own(assigned, &request.to, name)) => {
+                let text = "your name was assigned to you; only an administrator can change it";
+                Err(StanzaError::new(StanzaCondition::NotAllowed).text(text))
+            }
+            _ => {
+                check_chosen(
+                    cache.storage(),
+                    &request.to,
+                    &names,
+                    profile.name.as_slice(),
+                )
+                .await
+            }
+        };
         // The account can appoint other publishers. Strangers must not learn from the error which names are assigned.
         checked.map_err(|error| {
             if request.is_own() {
@@ -54,34 +76,72 @@ impl Pep {
         })
     }
 
-    /// Makes the nickname the user's display name, after a request that has changed it. A nickname that she hides from some of
-    /// her contacts stays in its node.
-    pub(super) async fn follow_nickname(&self, request: &Request) -> Result<(), StanzaError> {
-        let changes_nickname = |part: &Element| {
-            part.attr("node") == Some(ns::NICK)
-                && matches!(part.name(), "publish" | "retract" | "purge" | "delete")
-        };
-        if !request.set || !request.is_own() || !request.payload.children().any(changes_nickname) {
-            return Ok(());
-        }
-        let account = &request.to;
+    /// Whether all contacts may read the account's nickname, if it has one.
+    async fn shares_nickname(&self, account: &BareJid) -> Result<bool, StanzaError> {
         let model = self.parts.engine.access_model(account, ns::NICK).await;
         let model = model.map_err(|problem| problem.to_error())?;
-        if !matches!(
+        Ok(matches!(
             model,
             None | Some(AccessModel::Open | AccessModel::Presence)
-        ) {
+        ))
+    }
+
+    /// The current nickname, if the request is about to remove it, or may hide it.
+    pub(super) async fn nickname_to_withdraw(
+        &self,
+        request: &Request,
+    ) -> Result<Option<String>, StanzaError> {
+        if changes_nickname(request, &["retract", "purge"])
+            || (changes_nickname(request, &["configure"])
+                && self.shares_nickname(&request.to).await?)
+        {
+            return self.nickname(&request.to).await;
+        }
+        Ok(None)
+    }
+
+    /// Makes the nickname the user's display name, after a request that has changed it. A nickname that she hides from some of
+    /// her contacts stays in its node, and is no longer her display name. `withdrawn` is the result of `nickname_to_withdraw`.
+    pub(super) async fn follow_nickname(
+        &self,
+        request: &Request,
+        withdrawn: Option<String>,
+    ) -> Result<(), StanzaError> {
+        let is_changed = changes_nickname(request, &["publish", "retract", "purge", "delete"]);
+        if !is_changed && withdrawn.is_none() {
             return Ok(());
         }
-
-        let cache = &self.parts.cache;
+        let (account, cache) = (&request.to, &self.parts.cache);
         let cached = cache.load(account).await;
         let Some(cached) = cached.map_err(|error| storage_error(&error))? else {
             return Ok(());
         };
-        let name = self.nickname(account).await?.unwrap_or_default();
+
+        let name = if self.shares_nickname(account).await? {
+            if !is_changed {
+                return Ok(());
+            }
+            self.nickname(account).await?.unwrap_or_default()
+        } else {
+            let profile = cache.storage().profile_get(cached.id).await;
+            let shown = profile.map_err(|error| storage_error(&error))?.name;
+            if withdrawn.is_none() || withdrawn != shown {
+                return Ok(());
+            }
+            String::new()
+        };
         let groups = &self.parts.rosters.groups;
         choose_name(cache.storage(), groups, account, cached.id, &name).await
+    }
+
+    /// Whether the published nickname differs from the account's `assigned` name.
+    pub(crate) async fn has_other_nickname(
+        &self,
+        account: &BareJid,
+        assigned: &str,
+    ) -> Result<bool, StanzaError> {
+        let nickname = self.nickname(account).await?;
+        Ok(nickname.is_some_and(|nickname| !is_own(assigned, account, &nickname)))
     }
 
     /// The account's published nickname, in the form of a display name. Only a temporary failure is an error.
@@ -103,7 +163,7 @@ impl Pep {
     }
 
     /// Makes the nickname follow a change of the name that the user has chosen. The node keeps its audience. If the name is
-    /// removed, a nickname that differs from it stays. Only a temporary failure is an error.
+    /// removed, a nickname that differs from it or is hidden stays. Only a temporary failure is an error.
     pub(crate) async fn follow_name(
         &self,
         account: &BareJid,
@@ -114,7 +174,19 @@ impl Pep {
         if current.as_deref() == new || (new.is_none() && current.as_deref() != old) {
             return Ok(());
         }
-        let nick = Element::new("nick", ns::NICK).with_text(new.unwrap_or_default());
+        if new.is_none() && !self.shares_nickname(account).await? {
+            return Ok(());
+        }
+        self.set_nickname(account, new.unwrap_or_default()).await
+    }
+
+    /// Publishes a nickname, whatever the node's audience is. Only a temporary failure is an error.
+    pub(crate) async fn set_nickname(
+        &self,
+        account: &BareJid,
+        name: &str,
+    ) -> Result<(), StanzaError> {
+        let nick = Element::new("nick", ns::NICK).with_text(name);
         let pubsub =
             Element::new("pubsub", ns::PUBSUB).with_child(publish(ns::NICK, Some("current"), nick));
         match self.publish(account, &pubsub).await {

@@ -45,12 +45,18 @@ pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
     life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
 }
 
+/// Whether the room would give `$who` her assigned name if she asked for a nickname other than her user name.
+fn has_assigned_name(life: &Life<'_>, step: Step) -> bool {
+    HOST[step.who] == ROOM_HOST[step.room] && life.model.profile(step.who, Field::Name).is_some()
+}
+
 /// In one step out of three, the display name that an administrator has assigned to another member, if there is one. Using it as
 /// a nickname must be refused. This also sets the story's `$whom` to that member.
 fn stolen_name(life: &mut Life<'_>, step: Step) -> Option<String> {
     let people = life.model.rooms[step.room].people;
     // A muted user's join is not refused for its nickname, but gets the old one.
-    let steals = step.pick.is_multiple_of(3) && people[step.who].is_muted == MustNot;
+    let is_held = people[step.who].is_muted != MustNot || has_assigned_name(life, step);
+    let steals = step.pick.is_multiple_of(3) && !is_held;
     life.steal_name(|one| people[one].rank >= Rank::Member && steals)
 }
 
@@ -344,7 +350,7 @@ pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     let verdict = (enters | May) & reaches_service & !model.filtered[who];
     let (nick, whose, verdict) = match (enters, stolen) {
         (Must, Some(name)) => (name, "$whom's assigned name", MustNot),
-        (MustNot, _) if rank == Rank::None => {
+        (MustNot, _) if rank == Rank::None && !has_assigned_name(life, step) => {
             (life.names.user(life.step.whom), "$whom's nickname", verdict)
         }
         _ => (life.names.user(who), "their own nickname", verdict),

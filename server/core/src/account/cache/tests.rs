@@ -18,6 +18,7 @@ fn cached(blocked: &[&str]) -> Arc<CachedAccount> {
         owed: Owed::default(),
         push: None,
         privacy: None,
+        assigned_name: None,
         states: None,
         bare,
         blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),

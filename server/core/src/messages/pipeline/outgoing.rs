@@ -92,7 +92,7 @@ impl Outgoing<'_> {
     }
 
     /// Whether the sender may not set this element: a stanza-id without `by` or in the name of the recipient or a local sender, a
-    /// carbon, or a delay in the name of a local host.
+    /// carbon, a delay in the name of a local host, or a nickname other than its assigned name.
     fn is_forged(&self, child: &Child<'_>) -> bool {
         match (child.ns.as_ref(), child.name) {
             (ns::STANZA_ID, "stanza-id") => child.element().attr("by").is_none_or(|by| {
@@ -103,6 +103,9 @@ impl Outgoing<'_> {
                         || by.as_str() == self.to.bare_str()
                 })
             }),
+            (ns::NICK, "nick") => self
+                .sender
+                .is_some_and(|sender| sender.is_other_nick(child)),
             (ns::CARBONS, "sent" | "received") => !self.is_by_server(),
             // XEP-0045 §7.9: a user may send the history of a one-to-one chat to a room, with the original times.
             _ => {
